@@ -30,7 +30,8 @@ enum fault_kind {
     FAULT_KINDS,
 };
 /* The capabilities that a fault can need: one for each kind, and the following ones for some of its fields.
- * harness/worlds/capabilities.c says what provides them. Stored runs contain these numbers. */
+ * harness/worlds/capabilities.c says what provides them. Stored runs contain the bits of the kinds, so add a kind at
+ * the end. They contain none of the following bits, which a new kind shifts. */
 
 /* Link faults can use filters. */
 #define FAULT_LINK_FILTERS (UINT32_C(1) << FAULT_KINDS)
@@ -55,7 +56,8 @@ enum fault_kind {
 #define FAULT_MOVES (UINT32_C(512) << FAULT_KINDS)
 /* A twin can falsify the results that it sends to clients. */
 #define FAULT_LIES (UINT32_C(1024) << FAULT_KINDS)
-#define FAULT_CAPABILITIES_END (UINT32_C(2048) << FAULT_KINDS)
+#define FAULT_CAPABILITIES_END (UINT64_C(2048) << FAULT_KINDS)
+_Static_assert(FAULT_CAPABILITIES_END <= UINT64_C(1) << 32, "the needs of a fault are a mask of 32 bits");
 /* The capabilities for which a run needs dynamic names; see base/cluster/host_names.h. */
 #define FAULT_DYNAMIC_NAMES (UINT32_C(1) << FAULT_DNS | FAULT_DROPS_NAMES | FAULT_MOVES)
 

@@ -27,6 +27,7 @@ end
 
 return {
   doc = "A node is killed while it compacts all revisions, and must go on with the same revision as the others.",
+  needs = { "txn:write", "txn:delete", "txn:compare", "txn:revision", "txn:changes", "txn:compact" },
   nodes = 3,
   time = 20,
   workload = generator {

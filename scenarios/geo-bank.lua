@@ -4,6 +4,7 @@ local names = { "eu", "us", "asia" }
 
 return {
   doc = "Money moves between accounts from three regions, while one of them is cut off.",
+  nodes = 5,
   workload = bank { clients = 12, rate = 40 },
   min_ops = 200,
   cluster = { heartbeat = 0.2, election_timeout = 1.2 },

@@ -10,6 +10,7 @@ end
 
 return {
   doc = "Watches of a future revision return no earlier change, even after their node has received a snapshot.",
+  needs = { "txn:write", "txn:revision", "txn:changes" },
   nodes = 3,
   time = 15,
   min_ops = 100,

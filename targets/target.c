@@ -97,6 +97,9 @@ static int describe_fields(struct target *t, struct error *e) {
         t->settings = longer;
     }
     struct third_party_facts facts = third_party_facts(t->file);
+    bool declares_steps;
+    t->steps = third_party_steps(t->file, &declares_steps);
+    t->assumes_steps = t->steps && !declares_steps;
     t->driver = DRIVER_TARGET_FILE;
     t->program = t->install->command;
     t->image = third_party_image(t->file, t->spec);
@@ -211,6 +214,7 @@ static int describe_protocol(struct target *t, struct error *e) {
     t->title = t->variant;
     t->program = t->bin;
     t->why_fixed = "the protocol has no reconfiguration; use raft or multipaxos";
+    t->steps = ALL_STEPS & ~(STEP_BIT(LOCK) | STEP_BIT(UNLOCK));
     t->read_modes = p->reads_known;
     t->partial_order = !p->orders_all;
     t->reads_elsewhere = p->reads_elsewhere;
@@ -313,6 +317,7 @@ static int describe_node_program(struct target *t, struct error *e) {
     }
     t->driver = DRIVER_NODE_PROGRAM;
     t->why_fixed = "Maelstrom's protocol names all nodes in `init`";
+    t->steps = steps_with_short_names(STEP_BIT(READ) | STEP_BIT(WRITE) | STEP_BIT(APPEND));
     t->maelstrom_workloads = t->routed = true;
     t->third_party = t->has_own_folder = t->assertions = true;
     return 0;
@@ -484,6 +489,12 @@ const char *const *target_message_names(const struct target *t) {
 
 const char *target_message_kind(const struct target *t, uint8_t kind, struct message_layout *out) {
     return t->runs_in_process && t->protocol->lay_out ? protocol_message_kind(t->protocol, kind, out) : NULL;
+}
+
+bool target_has_size(const struct target *t, uint32_t founders) {
+    struct error unused;
+    return !t->file || (third_party_check_size(t->file, founders, &unused) == 0 &&
+                        third_party_divide(t->file, founders, &(struct services){0}, &unused) == 0);
 }
 
 bool target_outline(const struct target *t, uint32_t size, struct third_party_outline *out) {

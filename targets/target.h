@@ -2,6 +2,7 @@
  * system, or a node program. Code outside of targets/ asks what a target can do, not which of these it is. */
 #pragma once
 
+#include "base/cluster/steps.h"
 #include "base/json.h"
 #include "targets/node/catalogue.h"
 #include "targets/protocols/moments.h"
@@ -52,6 +53,8 @@ struct target {
     bool retries;             /* a client tries another node after try_timeout; otherwise it waits until the timeout */
     bool reads_elsewhere;     /* one node serves its reads, and another its writes */
     bool has_client_program;  /* each client has a program, which must be started */
+    bool assumes_steps;       /* its file has `txn` without `steps`, so only a trial shows which of them work */
+    uint32_t steps;           /* mask of the steps that its `txn` may have */
     uint32_t read_modes;      /* mask of the values of the setting `reads` that it implements */
 
     /* What its cluster can do, and promises. */
@@ -142,6 +145,7 @@ const char *const *target_message_names(const struct target *t);
 struct message_layout;
 const char *target_message_kind(const struct target *t, uint8_t kind, struct message_layout *out);
 
+bool target_has_size(const struct target *t, uint32_t founders); /* its `sizes`, kinds or services allow it */
 /* See third_party_outline. It leaves `out` unchanged if the target has no kinds of nodes and no named programs. */
 bool target_outline(const struct target *t, uint32_t size, struct third_party_outline *out);
 /* Calls `visit` with each program that the target's commands run, by its name or path, and with the absolute path of
@@ -168,4 +172,5 @@ const char *target_task(const struct target *t, size_t i); /* of its upkeep, by 
 
 bool target_has_operation(const struct target *t, const char *name); /* of its file; see also known_store */
 bool target_names_leader(const struct target *t);                    /* false if its file cannot tell who leads */
-bool target_supports(const struct target *t, const char *feature);   /* as supports() in a scenario */
+/* Answers supports() in a scenario, for the features that harness/worlds/capabilities.c does not have. */
+bool target_supports(const struct target *t, const char *feature);

@@ -231,6 +231,20 @@ bool consistency_known(const char *name) {
     return consistency_canonical(name) != NULL;
 }
 
+static uint32_t strictness_of(const char *name) {
+    const char *canonical = consistency_canonical(name);
+    uint32_t model = canonical ? consistency_find(canonical) : NONE;
+    return model == NONE ? FORBIDS_G0 : models[model].strictness;
+}
+
+bool consistency_forbids_read_skew(const char *name) {
+    return strictness_of(name) >= FORBIDS_NONADJACENT;
+}
+
+bool consistency_forbids_write_skew(const char *name) {
+    return strictness_of(name) == FORBIDS_G2;
+}
+
 /*| @term consistency [checks/model-options]
  *| The [consistency model](models.md#transactions) for transactions. On the command line, `--consistency` sets it, too.
  *|

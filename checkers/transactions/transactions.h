@@ -43,6 +43,8 @@ enum transactions_workload {
 const char *consistency_name(size_t i);
 const char *consistency_doc(size_t i);
 bool consistency_known(const char *name);
+bool consistency_forbids_read_skew(const char *name); /* and long forks, as snapshot isolation does */
+bool consistency_forbids_write_skew(const char *name);
 
 /* Checks the history against a consistency model (NULL means "strict-serializable"). The result is named after the
  * workload.

@@ -480,6 +480,7 @@ int command_draw(struct cli *c) {
     if (!source.seed_known) o.seed = cli_random_seed();
     bool drawn = target_get(o.target, &e) && draw_scenario(&o, &text, &e);
     if (drawn) fputs((char *)text.data, stdout);
+    if (run_steps_note(&o)) fprintf(stderr, "note     %s\n", run_steps_note(&o));
     if (!drawn) scenario_check(&o, NULL, &e); /* its error also says what the target accepts */
     buffer_free(&text);
     scenario_source_free(&source);

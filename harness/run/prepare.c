@@ -72,8 +72,8 @@ static int start_world(struct runner *r, enum goal goal, struct error *e) {
     uint32_t founders = c.nodes - c.spares;
     r->world->quorums = quorums_of_target(&r->declared.shape, &r->target->services, founders,
                                           target_byzantine_max(r->target, founders));
-    uint32_t missing =
-        run_certain_needs(o, r->scenario) & ~r->world->capabilities; /* for which the machine is to blame */
+    uint64_t of_faults = run_certain_needs(o, r->scenario) & (FAULT_CAPABILITIES_END - 1);
+    uint64_t missing = of_faults & ~r->world->capabilities; /* for which the machine is to blame */
     return missing ? capability_refuse(o->scenario_name, missing, r->target, r->backend, e) : 0;
 }
 
@@ -159,9 +159,7 @@ int run_prepare(struct runner *r, enum goal goal, struct run_result *out, struct
     if (load_scenario(r, e)) return -1;
     const struct world_config *w = &r->scenario->world;
     if (run_refuse(r->options, r->scenario, e)) {
-        out->refused_needs = run_unmet_needs(r->options, r->scenario);
-        const char *operation = run_unmet_operation(r->scenario);
-        out->refused_operations = operation ? 1u << operation_named(operation) : 0;
+        out->refused_needs = run_certain_needs(r->options, r->scenario);
         return -1;
     }
     if (declared_shape_open(&r->declared, r->target->file, r->target->spec, w->nodes - w->twins, w->spares - w->twins,

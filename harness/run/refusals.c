@@ -4,36 +4,54 @@
 
 #include "harness/run/result/services.h"
 
-uint32_t run_certain_needs(const struct run_options *o, const struct scenario *s) {
+/* An operation that the target lacks would always fail, and test nothing. Only a run shows those of a Lua generator. */
+static uint64_t needed_operations(const struct generator *g) {
+    return CAPABILITY_OPERATIONS(g && g->ops->functions ? g->ops->functions(g) & ((1u << OP_CUSTOM) - 1) : 0);
+}
+
+uint64_t run_certain_needs(const struct run_options *o, const struct scenario *s) {
     uint32_t skipped = o->without;
     if (skipped >> FAULT_KILL & 1) skipped |= FAULT_DROPS_NAMES | FAULT_MOVES;
     if (skipped >> FAULT_DISK & 1) skipped |= FAULT_WHOLE_DISKS;
 
     const struct world_config *w = &s->world;
-    uint32_t needs = s->certain_needs & ~skipped;
+    uint64_t needs = s->certain_needs & ~skipped;
     if (w->spares) needs |= w->twins ? NEEDS_TWINS : NEEDS_MEMBERS;
     if (s->ordered) needs |= CAPABILITY_ORDER;
     if (scenario_needs_program(s)) needs |= CAPABILITY_MAELSTROM;
     if (w->tests.enabled) needs |= CAPABILITY_TEST_COMMANDS;
     if (w->early_faults) needs |= CAPABILITY_EARLY_FAULTS;
     if (s->target->names && s->target->names->routes) needs |= CAPABILITY_ROUTES;
-    return needs;
+    /* `lacks` only steers hunts and suites, but `steps` says what the target can do. */
+    if (s->target->file && s->target->steps && !s->target->assumes_steps)
+        needs |= s->features & CAPABILITY_STEPS(ALL_STEPS);
+    return needs | needed_operations(s->workload) | needed_operations(s->final_reads);
 }
 
-uint32_t run_unmet_needs(const struct run_options *o, const struct scenario *s) {
-    return run_certain_needs(o, s) & ~capabilities_offered(s->target, backend_of(s->target, o->world, &o->hosts));
+uint64_t run_lacks(const struct run_options *o, const struct target *t, uint64_t among) {
+    uint64_t lacking = capabilities_lacking(t, backend_of(t, o->world, &o->hosts), among);
+    if (t->assumes_steps && among & ~lacking & CAPABILITY_STEPS(ALL_STEPS))
+        lacking |= among & CAPABILITY_STEPS(run_refused_steps(o, true));
+    return lacking;
 }
 
-/* Such an operation would always fail, and test nothing. */
-const char *run_unmet_operation(const struct scenario *s) {
-    const struct generator *const generators[] = {s->workload, s->final_reads};
-    for (size_t i = 0; i < 2 && !s->target->known_store; i++) {
-        const struct generator *g = generators[i];
-        uint32_t functions = g && g->ops->functions ? g->ops->functions(g) : 0;
-        EACH_PLACE(f, functions & ((1u << OP_CUSTOM) - 1))
-            if (!target_has_operation(s->target, known_operations[f].name)) return known_operations[f].name;
+char *run_unmet_need(const struct run_options *o, const struct scenario *s) {
+    const struct target *t = s->target;
+    uint32_t founders = s->world.nodes - s->world.spares;
+    uint64_t needs = run_certain_needs(o, s) | s->features;
+    if (needs & CAPABILITY_STEPS(ALL_STEPS)) needs |= CAPABILITY_OPERATIONS(1u << OP_TXN);
+    uint64_t lacking = run_lacks(o, t, needs);
+    const struct capability *first = capability_first(lacking);
+    if (first && !first->operation) return xstrdup(first->name);
+
+    /* What the scenario itself says that it needs is a better reason than an operation of its workload. */
+    if (s->operation && strcmp(s->operation, "byzantine") == 0) {
+        if (!target_byzantine_max(t, founders)) return xstrdup("a target that tolerates Byzantine nodes");
+    } else if (s->operation && !target_has_operation(t, s->operation)) {
+        return xformat("a target file with the operation `%s`", s->operation);
     }
-    return NULL;
+    if (first) return xstrdup(first->name);
+    return target_has_size(t, founders) ? NULL : xformat("a cluster of %u node%s", founders, plural(founders));
 }
 
 /* Refuses the options that need packets or harrow's own nodes. */
@@ -49,12 +67,13 @@ static int refuse_options_of_program(const struct run_options *o, const struct t
 int run_refuse(const struct run_options *o, const struct scenario *s, struct error *e) {
     const struct target *t = s->target;
     const struct world_config *w = &s->world;
-    uint32_t unmet = run_unmet_needs(o, s);
+    uint64_t unmet = run_lacks(o, t, run_certain_needs(o, s));
     if (t->routed && refuse_options_of_program(o, t, e)) return -1;
     if (o->hosts.names && third_party_has_pods(t->file))
         return error_set(e, "%s has pods, which run only on one machine; remove --hosts", t->name);
+    if (unmet && capability_first(unmet)->operation)
+        return refuse_operation(o, t, capability_first(unmet)->operation, e);
     if (unmet) return capability_refuse(o->scenario_name, unmet, t, backend_of(t, o->world, &o->hosts), e);
-    if (run_unmet_operation(s)) return refuse_operation(o, t, run_unmet_operation(s), e);
 
     if (w->early_faults && w->tests.enabled)
         return error_set(e, "%s: test commands need a cluster that is ready; remove wait_for_ready = false",

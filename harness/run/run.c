@@ -150,8 +150,7 @@ static struct outcome go_through_phases(struct runner *r, const struct attempt *
         return (struct outcome){EXIT_USAGE, .unprepared = *unprepared};
     }
     if (r->halt == HALT_SCRIPT || r->halt == HALT_BROKEN) {
-        out->refused_needs = script_refused_needs(r->script);
-        out->refused_operations = r->loop.refused_operations;
+        out->refused_needs = script_refused_needs(r->script) | CAPABILITY_OPERATIONS(r->loop.refused_operations);
         error_set(e, "%s", r->failure.text);
         return (struct outcome){r->halt == HALT_SCRIPT ? EXIT_USAGE : EXIT_INTERNAL};
     }

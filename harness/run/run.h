@@ -54,6 +54,11 @@ struct revealed_needs { /* what earlier attempts at a run have shown; see attemp
     bool is_known;
 };
 
+struct known_steps { /* takes the place of a trial; see step_trial.c */
+    bool is_known;
+    uint32_t refused; /* mask of the steps of `txn` that the target lacks, although its file allows them */
+};
+
 struct run_options {
     const char *scenario_name; /* names the scenario in messages and the run database */
     struct bytes scenario_text;
@@ -66,6 +71,7 @@ struct run_options {
     const char *cause;
     const char *test_file;          /* the regression test for this shrunk run, which names the stored run; or NULL */
     struct revealed_needs revealed; /* from a run that this one repeats, or else zero */
+    struct known_steps steps;       /* likewise */
     uint64_t time_ns;               /* the length of the main phase; 0: use the scenario's time */
     uint64_t warmup_ns;             /* the world's counters start at this time */
     bool measured;           /* keep the tries; if warmup_ns is 0, the warm-up is the start (see history_start_ns) */
@@ -115,12 +121,11 @@ struct run_result {
     bool only_speed;         /* the run is not valid, but only by limits on speed or for too few operations */
     struct revealed_needs revealed;
     uint32_t asked_needs;   /* the capabilities that the nemeses declared or asked for */
-    uint32_t refused_needs; /* if a refused fault ended the run without a result: the capabilities that it needed */
-    uint32_t refused_operations; /* if an operation that the target lacks did: its mask */
-    bool only_untested;          /* the run is unknown, but only because its operations or faults tested too little */
-    bool failed_start;           /* the nodes or the test commands did not come up, and their logs tell why */
-    bool is_over_budget;         /* `early_stop` has cut the run, because it took too many events */
-    bool is_idle; /* nothing exercised the application, although its target does not say `tests = false` */
+    uint64_t refused_needs; /* if a refusal ended the run without a result: the capabilities that it needed */
+    bool only_untested;     /* the run is unknown, but only because its operations or faults tested too little */
+    bool failed_start;      /* the nodes or the test commands did not come up, and their logs tell why */
+    bool is_over_budget;    /* `early_stop` has cut the run, because it took too many events */
+    bool is_idle;           /* nothing exercised the application, although its target does not say `tests = false` */
     struct known_result known;
     struct check_result *checks;
     size_t checks_count;
@@ -180,10 +185,27 @@ bool run_has_violation(const struct run_result *r, const char *cause); /* in any
 struct script *run_load_script(const struct run_options *o, struct error *e);
 bool run_script_loads(const struct run_options *o, struct unknown_key *unknown_key); /* see script_options */
 bool run_is_observed(const struct run_options *o);                                   /* by a trace or a debugger */
+/* Returns a setting that the scenario names and its target lacks, or NULL. The caller frees it. */
+char *run_lacked_setting(const struct run_options *o);
 /* Returns the capabilities without which the scenario cannot start. A function of it may ask for more later. */
-uint32_t run_certain_needs(const struct run_options *o, const struct scenario *s);
-uint32_t run_unmet_needs(const struct run_options *o, const struct scenario *s); /* by its target or its backend */
-const char *run_unmet_operation(const struct scenario *s); /* one of its workload that its target lacks, or NULL */
+uint64_t run_certain_needs(const struct run_options *o, const struct scenario *s);
+/* Returns those of `among` that the target or the backend lacks. A step of `txn` among them may cause a trial. */
+uint64_t run_lacks(const struct run_options *o, const struct target *t, uint64_t among);
+/* Returns why the scenario is no test of its target, as the words after "it needs"; or NULL. The caller frees it. */
+char *run_unmet_need(const struct run_options *o, const struct scenario *s);
+
+struct step_trial {
+    uint32_t working, refused, unanswered; /* masks; together, they have the steps that the target file allows */
+    struct error first_refusal;            /* the name of the step, and the target's error */
+    struct error failure;                  /* why the trial did not take place, or "" */
+};
+/* Starts a cluster in a child process, and sends it each step of `txn` that the target file allows. */
+struct step_trial run_try_steps(const struct run_options *o);
+void step_trial_describe(const struct step_trial *trial, struct buffer *out); /* with the line for the target file */
+/* Returns the steps that the target has refused. Its trial takes place at most once, and only with `may_try`. */
+uint32_t run_refused_steps(const struct run_options *o, bool may_try);
+const char *run_steps_note(const struct run_options *o); /* describes that trial; NULL if there was none */
+
 /* Returns a warning if this number of nodes is a poor choice for a test with faults, or else NULL. */
 const char *run_size_warning(const struct target *target, const struct world_config *w);
 void run_result_warn(struct run_result *r, const char *text); /* does nothing for NULL and "" */

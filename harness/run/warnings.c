@@ -119,6 +119,7 @@ void run_collect_warnings(const struct runner *r, const struct attempt *a, struc
     const struct world *w = r->world;
     for (size_t i = 0; third_party_warning(r->target->file, i); i++)
         run_result_warn(out, third_party_warning(r->target->file, i));
+    run_result_warn(out, run_steps_note(r->options));
     warn_of_weak_test(r, out);
     warn_of_assumed_failover(r, out);
     warn_of_byzantine_nodes(r, out);

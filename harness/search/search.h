@@ -28,17 +28,18 @@ struct pool_report {
     uint64_t index;
     enum verdict verdict;
     bool interrupted, refused, crashed; /* `refused` means a bad scenario; `crashed` means that the worker died */
-    uint32_t asked_needs, refused_needs, refused_operations; /* as in struct run_result */
-    bool only_speed, failed_start;                           /* as in run_result */
-    bool only_untested;             /* the run is unknown, but only by checks that were not exercised */
-    bool is_over_budget;            /* as in run_result */
-    bool is_early;                  /* it comes from pool_announce */
-    bool tolerated;                 /* the run is invalid only by known causes, so it does not fail a hunt */
-    bool known_has_consequences;    /* as in struct known_result */
-    uint64_t known;                 /* mask of the known causes that a hunt's run has matched */
-    bool repeated, differs;         /* a hunt has stored the seed's run, or tried to; a second run was different */
-    uint64_t trace_lines;           /* of the stored run; 0 if it has no trace */
-    uint32_t lies_in, seen_through; /* of the deciding check */
+    uint32_t asked_needs;               /* as in struct run_result */
+    uint64_t refused_needs;             /* likewise */
+    bool only_speed, failed_start;      /* as in run_result */
+    bool only_untested;                 /* the run is unknown, but only by checks that were not exercised */
+    bool is_over_budget;                /* as in run_result */
+    bool is_early;                      /* it comes from pool_announce */
+    bool tolerated;                     /* the run is invalid only by known causes, so it does not fail a hunt */
+    bool known_has_consequences;        /* as in struct known_result */
+    uint64_t known;                     /* mask of the known causes that a hunt's run has matched */
+    bool repeated, differs;             /* a hunt has stored the seed's run, or tried to; a second run was different */
+    uint64_t trace_lines;               /* of the stored run; 0 if it has no trace */
+    uint32_t lies_in, seen_through;     /* of the deciding check */
     uint64_t ops, ops_ok, faults, events, trace_hash, end_ns;
     double wall_seconds;
     char workload[32], check[64], invariant[64], cause[CAUSE_BYTES], why[900];

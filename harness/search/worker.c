@@ -245,7 +245,6 @@ const struct history *worker_run(const char *rundb_path, const struct run_option
     if (status) {
         out->refused = status == EXIT_USAGE;
         out->refused_needs = r->refused_needs;
-        out->refused_operations = r->refused_operations;
         out->crashed = !out->refused;
         out->verdict = VERDICT_UNKNOWN;
         snprintf(out->check, sizeof out->check, "%s", out->refused ? "scenario" : "internal-error");

@@ -1,6 +1,7 @@
 /* The table of capabilities; see the header. */
 #include "harness/worlds/capabilities.h"
 
+#include "checkers/transactions/transactions.h"
 #include "harness/worlds/hosts/local/namespaces.h"
 #include "nemesis/filesystem/filesystem.h"
 #include "nemesis/process/process.h"
@@ -79,6 +80,24 @@ static const char *lacks_early_faults(const struct target *t, enum backend b) {
     return has_setup ? "its `setup` must run undisturbed; remove wait_for_ready = false" : NULL;
 }
 
+/* A hunt chooses the workload without regard to the number of nodes, so the promise must hold for all of them. */
+static bool promises_at_all_sizes(const struct target *t, bool (*forbids)(const char *model)) {
+    uint32_t sizes = third_party_sizes(t->file);
+    for (uint32_t size = 1; size <= MEMBERS_MAX; size++) {
+        const char *model = target_promises(t, size)->transactions;
+        if (*model && (!sizes || sizes >> size & 1) && !forbids(model)) return false;
+    }
+    return true;
+}
+
+static const char *lacks_snapshots(const struct target *t, enum backend b) {
+    return promises_at_all_sizes(t, consistency_forbids_read_skew) ? NULL : "its `promises` allow read skew";
+}
+
+static const char *lacks_serializability(const struct target *t, enum backend b) {
+    return promises_at_all_sizes(t, consistency_forbids_write_skew) ? NULL : "its `promises` allow write skew";
+}
+
 /* Without namespaces, a disk would be mounted on the machine itself. */
 static const char *lacks_fuse(enum backend b) {
     if (b == BACKEND_SIMULATOR) return NULL;
@@ -127,6 +146,17 @@ const struct capability capabilities[] = {
     {FAULT_MOMENTS, "faults aimed at moments", NULL, ANYWHERE, lacks_moments},
     {FAULT_SETTINGS, "restarts with another build or other settings", NULL, PROCESSES},
     {FAULT_NEW_CLUSTER, "restores into a new cluster", "restore", ONE_MACHINE, lacks_restore},
+#define OPERATION(constant, recorded, name, ...)                                                                       \
+    {CAPABILITY_OPERATIONS(1u << OP_##constant), "the operation `" name "`", NULL, ANYWHERE, .operation = name},
+#include "base/cluster/operations.def"
+#undef OPERATION
+#define STEP(constant, name)                                                                                           \
+    {CAPABILITY_STEPS(STEP_BIT(constant)), "the step `" name "` of `txn`", "txn:" name, ANYWHERE,                      \
+     .step = STEP_BIT(constant)},
+#include "base/cluster/steps.def"
+#undef STEP
+    {CAPABILITY_SNAPSHOTS, "at least snapshot isolation", "snapshot_isolation", ANYWHERE, lacks_snapshots},
+    {CAPABILITY_SERIALIZABLE, "serializable transactions", "serializable", ANYWHERE, lacks_serializability},
     {0},
 };
 
@@ -135,21 +165,33 @@ enum backend backend_of(const struct target *t, const char *world, const struct 
     return t->runs_in_process ? BACKEND_SIMULATOR : BACKEND_KERNEL;
 }
 
-uint32_t capabilities_offered(const struct target *t, enum backend b) {
-    uint32_t offered = 0;
+/* Returns NULL if the target provides it, and otherwise what to do. */
+static const char *target_lacks(const struct capability *row, const struct target *t, enum backend b) {
+    if (row->operation && !t->known_store && !target_has_operation(t, row->operation)) return "use another workload";
+    if (row->step & ~t->steps) return "use another workload, or implement the step and list it in `steps`";
+    return row->target_lacks ? row->target_lacks(t, b) : NULL;
+}
+
+uint64_t capabilities_lacking(const struct target *t, enum backend b, uint64_t among) {
+    uint64_t lacking = 0;
     EACH_CAPABILITY(row)
-        if (row->backends >> b & 1 && !(row->target_lacks && row->target_lacks(t, b))) offered |= row->bit;
-    return offered;
+        if (row->bit & among && (!(row->backends >> b & 1) || target_lacks(row, t, b))) lacking |= row->bit;
+    return lacking;
+}
+
+uint32_t capabilities_offered(const struct target *t, enum backend b) {
+    uint64_t of_faults = FAULT_CAPABILITIES_END - 1;
+    return (uint32_t)(of_faults & ~capabilities_lacking(t, b, of_faults));
 }
 
 uint32_t capabilities_machine_lacks(enum backend b, uint32_t among) {
     uint32_t lacking = 0;
     EACH_CAPABILITY(row)
-        if (row->bit & among && row->machine_lacks && row->machine_lacks(b)) lacking |= row->bit;
+        if (row->bit & among && row->machine_lacks && row->machine_lacks(b)) lacking |= (uint32_t)row->bit;
     return lacking;
 }
 
-const struct capability *capability_first(uint32_t mask) {
+const struct capability *capability_first(uint64_t mask) {
     EACH_CAPABILITY(row)
         if (row->bit & mask) return row;
     return NULL;
@@ -170,11 +212,11 @@ static const char *way_to_backends(uint32_t others, enum backend b, const struct
     return "add :process=true to the target, or use --world local";
 }
 
-int capability_refuse(const char *subject, uint32_t missing, const struct target *t, enum backend b, struct error *e) {
+int capability_refuse(const char *subject, uint64_t missing, const struct target *t, enum backend b, struct error *e) {
     static const char *const backend_names[BACKENDS] = {"the simulator", "the simulated kernel", "the local world",
                                                         "a run across hosts"};
     const struct capability *row = capability_first(missing);
-    const char *lacker = t->name, *advice = row->target_lacks ? row->target_lacks(t, b) : NULL;
+    const char *lacker = t->name, *advice = target_lacks(row, t, b);
     if (!advice && !(row->backends >> b & 1)) {
         lacker = backend_names[b];
         advice = way_to_backends(row->backends, b, t);

@@ -37,6 +37,7 @@ struct third_party_target {
     const char *repaired_files;
     uint32_t sizes;                       /* see third_party_sizes */
     uint32_t lacks;                       /* mask of the features in this field */
+    uint32_t steps;                       /* mask of those in this field; 0 if the file has none */
     struct third_party_setting *settings; /* sorted by name */
     size_t settings_count;
     struct log_patterns logs, may_crash;
@@ -213,6 +214,7 @@ bool is_short_name(const char *name);
 /* These read a part of the file's table, as `read` of its row. */
 void kinds_read(const struct schema_reader *r, void *kinds);
 void lacks_read(const struct schema_reader *r, void *mask);
+void steps_read(const struct schema_reader *r, void *mask);
 void sizes_read(const struct schema_reader *r, void *mask);
 void setting_read(const struct schema_reader *r, void *setting);
 void install_check_fields(const struct schema_reader *r, void *unused);

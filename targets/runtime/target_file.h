@@ -102,7 +102,11 @@ struct third_party_facts third_party_facts(const struct third_party_target *t);
 /* Returns whether this field of the target file, such as "leader" or "may_exit", is a function or true. */
 bool third_party_has(const struct third_party_target *t, const char *field);
 bool third_party_has_operation(const struct third_party_target *t, const char *f);
-bool third_party_supports(const struct third_party_target *t, const char *feature); /* as supports() in a scenario */
+/* Returns the mask of the steps of `txn` that `steps` and `lacks` allow, and sets whether the file has `steps`. */
+uint32_t third_party_steps(const struct third_party_target *t, bool *is_declared);
+/* Returns the steps for which an optional feature such as "range" stands, or 0. `t` may be NULL. */
+uint32_t third_party_steps_of_feature(const struct third_party_target *t, const char *feature);
+bool third_party_supports(const struct third_party_target *t, const char *feature); /* see target_supports */
 const char *third_party_operation(const struct third_party_target *t, size_t i);    /* by name; NULL after the last */
 const char *third_party_task(const struct third_party_target *t, size_t i);         /* the same for its `upkeep` */
 /* Returns text number i that the file passed to sometimes(), or NULL after the last. *count is how often it held. */

@@ -316,6 +316,8 @@ return {
     connection.http:close()
   end,
 
+  steps = { "read", "write", "delete", "cas", "append", "add", "set-add", "compare", "else", "range", "revision",
+    "changes", "past", "compact", "grant", "keepalive", "attach", "revoke", "lock", "unlock" },
   operations = operations.from_txn(require "lib.etcd_txn", { "append", "set-add", "add" }, {
     read = function(connection, key)
       local request = { key = base64.encode(key), serializable = connection.serializable }

@@ -134,7 +134,7 @@ return {
     return { reads = s.reads == "any" and "stale" or "linearizable", transactions = models[s.isolation] or s.isolation }
   end,
   user = true,
-  lacks = { "compare", "range", "grant", "failover" },
+  lacks = { "failover" },
   logs = { failures = { "%] PANIC: ", "^TRAP: ", "terminated by signal %d+: [AS]" }, -- Aborted, Segmentation fault
            moments = { ["a checkpoint starts"] = "checkpoint starting", ["recovery starts"] = "redo starts at" } },
 
@@ -192,6 +192,7 @@ return {
     return { argv = { python, "-c", client, cluster.nodes[1].address, s.isolation, s.reads }, base64 = true }
   end,
   operations = { "read", "write", "cas", "delete", "append", "add", "set-add", "txn" },
+  steps = { "read", "write", "cas", "delete", "append", "add", "set-add" },
 }
 
 --| @term postgres [targets/shipped]

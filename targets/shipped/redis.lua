@@ -151,7 +151,8 @@ return {
     return { package = server, command = server, version_command = { server, "--version" } }
   end,
   coverage = require "lib.redis_coverage",
-  lacks = { "revision", "grant", "failover" },
+  steps = { "read", "write", "delete", "cas", "append", "compare", "range" },
+  lacks = { "failover" },
   ports = { client = port },
   settings = common.with_options({ reads = { "primary", "any" }, appendfsync = { "everysec", "always", "no" } },
     upkeep.options),

@@ -13,7 +13,7 @@ local function options(mix)
 end
 
 local function txn()
-  return transactions { clients = 1, rate = rate, lists = false }
+  return transactions { clients = 1, rate = rate, lists = not supports "txn:w" }
 end
 
 local function basic(mix)
@@ -42,6 +42,8 @@ local workloads = {
   add = function() return counter(options()) end,
   ["set-add"] = function() return set(options()) end,
   txn = txn,
+  enqueue = function() return queue { clients = 1, rate = rate } end,
+  send = function() return log { clients = 2, rate = rate } end, -- one sends, and the other polls
   tests = function() return tests {} end,
 }
 

@@ -58,6 +58,23 @@ static const struct step operations[] = {
     {"txn", "txn", "transactions read what others wrote",
      "`txn` must run all steps atomically, and return ok with { name, key, answer } for each step."},
 };
+static const struct broker_step { /* of two operations that take the place of a workload's recipes */
+    struct step step;
+    const char *consumer;
+} brokers[] = {
+    {{"enqueue", "enqueue", "`dequeue` returns each element once",
+      "`dequeue` must remove one element and return it, or return ok(nil) if the queue is empty\n"
+      "(docs/reference/target-file.md#queues-and-logs)."},
+     "dequeue"},
+    {{"send", "send", "`poll` returns the entries in the order of their offsets",
+      "`send` must return the entry's offset, and `poll` the entries that the client has not seen yet\n"
+      "(docs/reference/target-file.md#queues-and-logs)."},
+     "poll"},
+};
+static const struct step txn_steps = {
+    "steps", NULL, "every step in `steps` works",
+    "List in `steps` only those that `txn` implements. For any other, it should return\n"
+    "fail(\"wrong step N: REASON\") at once (docs/reference/target-file.md#transactions)."};
 static const struct step runs = {
     "runs", NULL, "the nodes keep running; no request was sent, which would need `read` or `txn`",
     "Read the node's log. A program that ends by design needs `may_exit`, or as a service `once = true`."};
@@ -181,7 +198,7 @@ static void judge_run(struct trial *t, const struct step *s) {
         report(t, s, FAILED, r->why);
     else if (s == &own_tests && r->verdict == VERDICT_VALID && runner_history(t->runner)->count == 0)
         report(t, s, SKIPPED, "the target has no test commands (docs/reference/applications.md#test-commands)");
-    else if (s != &own_tests && !is_readable(t->target))
+    else if (s != &own_tests && !s->function && !is_readable(t->target))
         report(t, s, PASSED, NULL); /* the run is unknown for lack of requests, but the step is about the nodes */
     else if (s != &own_tests && first_success_ns(runner_history(t->runner), s->function) == UINT64_MAX)
         report(t, s, FAILED, "the operation never returned ok");
@@ -200,9 +217,39 @@ static void try_step(struct trial *t, const struct step *s, const char *name, co
     judge_run(t, s);
 }
 
-static bool has_step(const char *operation) {
+static bool is_broker(const struct target *t, const struct broker_step *b) {
+    return target_has_operation(t, b->step.name) && target_has_operation(t, b->consumer);
+}
+
+/* Tries the steps of `txn`, even if the file declares them, since hunts and suites rely on that. */
+static void try_txn_steps(struct trial *t) {
+    if (has_stopped(t) || !t->target->steps) return;
+    struct step_trial trial = run_try_steps(&t->options);
+    struct buffer text = {0};
+    enum outcome outcome = trial.unanswered ? UNKNOWN : PASSED;
+    if (t->target->assumes_steps || *trial.failure.text) {
+        step_trial_describe(&trial, &text);
+    } else if (trial.refused || trial.unanswered) {
+        outcome = trial.refused ? FAILED : UNKNOWN;
+        buffer_printf(&text, "`steps` lists steps that %s: ", trial.refused ? "failed" : "got no answer");
+        steps_print(trial.refused ? trial.refused : trial.unanswered, &text);
+        if (trial.refused) buffer_printf(&text, "\nThe first was %s", trial.first_refusal.text);
+    }
+
+    struct step step = txn_steps;
+    if (text.size) step.passed = (const char *)text.data;
+    struct runner *runner = t->runner;
+    t->runner = NULL; /* its last run is not the trial */
+    if (!interrupt_count) report(t, &step, outcome, step.passed);
+    t->runner = runner;
+    buffer_free(&text);
+}
+
+static bool has_step(const struct target *t, const char *operation) {
     for (size_t i = 0; i < sizeof operations / sizeof *operations; i++)
         if (strcmp(operations[i].name, operation) == 0) return true;
+    for (const struct broker_step *b = brokers; b < brokers + sizeof brokers / sizeof *brokers; b++)
+        if (is_broker(t, b) && (!strcmp(b->step.name, operation) || !strcmp(b->consumer, operation))) return true;
     return strcmp(operation, "read") == 0;
 }
 
@@ -215,9 +262,13 @@ static void try_operations(struct trial *t) {
                  : checkable                               ? NULL
                                                            : "its effect cannot be checked without `read`");
     }
+    try_txn_steps(t);
+    for (const struct broker_step *b = brokers; b < brokers + sizeof brokers / sizeof *brokers; b++)
+        if (is_broker(t->target, b)) try_step(t, &b->step, b->step.name, NULL);
+
     const char *name;
     for (size_t i = 0; (name = third_party_operation(t->target->file, i)); i++)
-        if (!has_step(name))
+        if (!has_step(t->target, name))
             try_step(t, &(struct step){name}, name,
                      "harrow knows no operation of this name; only a generator can use it");
 }
@@ -372,6 +423,7 @@ static int try_target(struct trial *t, struct source *source, const char *spec, 
         return 0;
     }
     t->options.seed = cli_number(t->cli, OPTION_SEED, 1);
+    t->options.steps.is_known = true; /* only try_txn_steps tries them */
     add_sets(t);
     if (scenario_check(&t->options, NULL, e) || prepare_process(&t->options, e) || cli_check_rundb(t->cli, e))
         return -1;

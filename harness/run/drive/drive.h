@@ -140,7 +140,7 @@ struct loop {
     struct completion (*review)(struct generator *g, struct completion c);
     struct generator *generator; /* the source of new operations; NULL: none are started */
     bool generator_done, final_phase;
-    uint32_t refused_operations;    /* as in struct run_result */
+    uint32_t refused_operations;    /* mask: the run has ended, because the target lacks one */
     uint32_t reserved;              /* no operation starts unless more than this many clients are free */
     bool branched;                  /* options->branch_seed is in use */
     bool abandons;                  /* a recipe ends with an unknown outcome instead of taking a further step */

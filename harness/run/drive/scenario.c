@@ -12,9 +12,10 @@ static bool supports_feature(const void *asked, const char *feature) {
     const struct asked_target *a = asked;
     const struct target *t = *a->target;
     const struct capability *row = capability_of_feature(feature);
-    if (!row) return target_supports(t, feature);
-    if (row->bit == 1u << FAULT_DNS && !t->uses_names) return false; /* such faults would find no lookups */
-    return capabilities_offered(t, backend_of(t, a->options->world, &a->options->hosts)) & row->bit;
+    uint64_t needs = row ? row->bit : CAPABILITY_STEPS(third_party_steps_of_feature(t->file, feature));
+    if (!needs) return target_supports(t, feature);
+    if (needs == 1u << FAULT_DNS && !t->uses_names) return false; /* such faults would find no lookups */
+    return !run_lacks(a->options, t, needs);
 }
 
 static bool outline_nodes(const void *asked, uint32_t size, struct third_party_outline *out) {
@@ -45,7 +46,8 @@ bool run_is_observed(const struct run_options *o) {
     return x->trace || x->note || x->stops || (x->on_log_line && !x->coverage);
 }
 
-static struct script *load_script(const struct run_options *o, struct unknown_key *unknown_key, struct error *e) {
+static struct script *load_script(const struct run_options *o, struct unknown_key *unknown_key, char **lacked_setting,
+                                  struct error *e) {
     const char *moments[MOMENTS_MAX];
     size_t moments_count = target_all_moments(target_of(o->target), !world_is_real_time(o->world), moments);
     const struct target *target = target_of(target_for_mutant(o->target, o->mutant));
@@ -55,6 +57,7 @@ static struct script *load_script(const struct run_options *o, struct unknown_ke
                                 .sets = o->sets,
                                 .sets_count = o->sets_count,
                                 .unknown_key = unknown_key,
+                                .lacked_setting = lacked_setting,
                                 .generated = o->generated,
                                 .only_printed = o->only_printed,
                                 .revealed = o->revealed.needs,
@@ -75,13 +78,22 @@ static struct script *load_script(const struct run_options *o, struct unknown_ke
 }
 
 struct script *run_load_script(const struct run_options *o, struct error *e) {
-    return load_script(o, NULL, e);
+    return load_script(o, NULL, NULL, e);
 }
 
+/* Callers use this to find out which settings belong to the target. Until they know, its steps must not be tried. */
 bool run_script_loads(const struct run_options *o, struct unknown_key *unknown_key) {
+    struct run_options untried = *o;
+    untried.steps = (struct known_steps){true, run_refused_steps(o, false)};
     if (unknown_key) *unknown_key = (struct unknown_key){0};
-    struct script *s = load_script(o, unknown_key, &(struct error){""});
+    struct script *s = load_script(&untried, unknown_key, NULL, &(struct error){""});
     bool loads = s != NULL;
     script_free(s);
     return loads;
+}
+
+char *run_lacked_setting(const struct run_options *o) {
+    char *name = NULL;
+    script_free(load_script(o, NULL, &name, NULL));
+    return name;
 }

@@ -96,6 +96,21 @@ static json_t *load_json(const struct scenario *s) {
     return json_pack("{s:I, s:o}", "timeout_ns", (json_int_t)s->world.op_timeout_ns, "surges", surges);
 }
 
+static json_t *steps_json(uint32_t steps) {
+    json_t *names = json_array();
+    EACH_PLACE(step, steps) json_array_append_new(names, json_string(step_names[step]));
+    return names;
+}
+
+static uint32_t steps_of_json(const json_t *names) {
+    uint32_t steps = 0;
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        steps |= name ? step_named(name) : 0;
+    }
+    return steps;
+}
+
 static char *options_json(const struct runner *r) {
     const struct run_options *o = r->options;
     json_t *sets = json_object();
@@ -124,6 +139,8 @@ static char *options_json(const struct runner *r) {
                                                ns_to_seconds(w->sync_max_ns)));
     if (r->target->services.count) json_object_set_new(root, "services", services_json(&r->target->services));
     if (r->scenario->generated) json_object_set(root, "generated", r->scenario->generated);
+    if (run_refused_steps(o, false))
+        json_object_set_new(root, "refused_steps", steps_json(run_refused_steps(o, false)));
     json_t *load = load_json(r->scenario);
     if (load) json_object_set_new(root, "load", load);
     if (w->late_after_ns) json_object_set_new(root, "late_after_ns", json_integer((json_int_t)w->late_after_ns));
@@ -430,6 +447,7 @@ struct stored_options *run_options_of(const struct run_info *info, struct run_op
                          (uint32_t)json_integer_at(root, "revealed"),
                      (uint32_t)json_integer_at(root, "served_without_faults"),
                      json_object_get(root, "revealed") != NULL},
+        .steps = {true, steps_of_json(json_object_get(root, "refused_steps"))},
         .sets = s->sets,
         .invariants = json_true_at(root, "invariants"),
         .fail_fast = json_true_at(root, "fail_fast"),

@@ -134,7 +134,8 @@ local workloads = {
   { "read append", "append { rate = 50 }" },
   { "read add", "counter { rate = 50 }" },
   { "read set-add", "set { rate = 50 }" },
-  { "txn", "transactions { rate = 50 }" },
+  { "txn:r txn:append", "transactions { rate = 50 }" },
+  { "txn:r txn:w", "transactions { rate = 50, lists = false }" },
 }
 
 local function default_workload()

@@ -10,12 +10,13 @@ void checks_open(lua_State *L);
 extern const luaL_Reg params_globals[], target_settings_globals[];
 
 void scenario_read(lua_State *L); /* reads the returned table, which is on top, into s->scenario */
-extern const luaL_Reg drawn_faults_core[], generated_core[], shape_query_core[];
+extern const luaL_Reg drawn_faults_core[], generated_core[], shape_query_core[], target_core[];
 /* Like lua_call, for a function that generates this part of a scenario. It returns a text and the seed's choices, or
  * nothing. Only the text, or nil, stays on the stack. If a stored run has the part, the function is not called. */
 void generate_part(lua_State *L, const char *part, int arguments);
 void drawn_faults_apply(lua_State *L, int table); /* replaces anything {} in the returned table */
 void workload_read(struct fields *scenario);
+void features_read(struct fields *scenario); /* adds the list on top to scenario.features, and pops it */
 void surges_read(struct fields *scenario, bool is_closed_loop); /* once the workload's rate is known */
 int tests_workload_new(lua_State *L);                           /* implements tests { ... } */
 bool tests_workload_push_default(lua_State *L);                 /* unless the target has no tests */

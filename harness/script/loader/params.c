@@ -117,6 +117,9 @@ static int given_text(lua_State *L) {
  *| It accepts the name of an operation, an [optional feature](target-file.md#features-that-a-system-lacks) of a
  *| target file, or one of these features:
  *|
+ *| - `"txn:range"`, and likewise for each [step](workloads.md#steps-of-a-transaction): its `txn` has this step. If the
+ *|   target file does not say so, harrow [tries the steps](target-file.md#transactions) first.
+ *| - `"snapshot_isolation"`, `"serializable"`: it promises at least this isolation level.
  *| - `"order"`: the target puts the changes to all keys in one total order.
  *| - `"disorder"`: its messages can arrive twice or out of order.
  *| - `"transfer"`: its leader can hand over to another node.

@@ -178,10 +178,20 @@ static void refuse_misplaced_fields(const struct fields *f) {
     }
 }
 
+/* Returns the number of nodes nearest to `usual` that the target can have; of two, the smaller. */
+static uint32_t default_size(const struct target *t, uint32_t usual) {
+    if (t->services.count) return services_size(&t->services);
+    for (uint32_t distance = 0; distance < MEMBERS_MAX; distance++) {
+        if (distance < usual && target_has_size(t, usual - distance)) return usual - distance;
+        if (target_has_size(t, usual + distance)) return usual + distance;
+    }
+    return usual;
+}
+
 static void read_nodes(struct fields *f, struct world_config *w) {
     const struct script_options *o = script_of(f->L)->load.options;
     bool allows_more = o->supports && o->supports(o->target, "maelstrom");
-    if (o->given_target && o->given_target->services.count) w->nodes = services_size(&o->given_target->services);
+    if (o->given_target) w->nodes = default_size(o->given_target, w->nodes);
     fields_count(f, "nodes", 1, allows_more ? NODES_MAX : MEMBERS_MAX, &w->nodes);
 }
 
@@ -245,9 +255,12 @@ static void read_twins(struct fields *f, struct scenario *k) {
  *| One sentence that describes the scenario in lists and reports.
  *| @example doc = "Kills the leader while the clients write."
  *|
- *| @field Scenario.needs string
+ *| @field Scenario.needs string|string[]
  *| An operation that the target must have, such as `"members"`. On other targets, `harrow test` skips the scenario
  *| unless you name it on the command line. With `"byzantine"`, the target must tolerate a Byzantine node.
+ *|
+ *| A list names the steps of `txn` that the scenario's own recipes send, as in `{ "txn:write", "txn:range" }`. It can
+ *| also have `"snapshot_isolation"` or `"serializable"`. The built-in workloads declare their needs themselves.
  *| @example needs = "txn"
  *|
  *| @field Scenario.settings table<string, string|number|boolean>
@@ -288,7 +301,10 @@ void scenario_read(lua_State *L) {
     struct fields f = fields_of(L, table, "the scenario");
     f.in_scenario = true;
     fields_string(&f, "doc", &out->doc);
-    fields_string(&f, "needs", &out->operation);
+    if (fields_type(&f, "needs") == LUA_TTABLE && fields_table(&f, "needs"))
+        features_read(&f);
+    else
+        fields_string(&f, "needs", &out->operation);
     target_settings_read(&f);
     read_nodes(&f, &out->world);
     fields_seconds(&f, "time", TIME_MIN_S, TIME_MAX_S, &out->time_ns);

@@ -4,6 +4,7 @@
 
 #include <math.h>
 
+#include "harness/worlds/capabilities.h"
 #include "targets/target.h"
 
 #define START_MAX_S 1e6
@@ -194,6 +195,8 @@ static void read_c_workload(struct fields *f, const struct workload_config *w, u
         script_fail_at(f->L, 0, "%u clients with %u keys each are too many; there can be %u keys in total", c->clients,
                        c->keys, WORKLOAD_KEYS_MAX);
     }
+    if (c->kind == WORKLOAD_TRANSACTIONS)
+        s->scenario.features |= CAPABILITY_STEPS(STEP_BIT(R) | (c->registers ? STEP_BIT(W) : STEP_BIT(APPEND)));
     s->scenario.world.clients = c->clients;
     s->workload.rate = c->rate_hz_milli / 1000.0;
     s->workload.keys = c->keys;
@@ -220,6 +223,17 @@ static double override_option(lua_State *L, const char *name, double low, double
     return value;
 }
 
+void features_read(struct fields *f) {
+    lua_State *L = f->L;
+    for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 2)) {
+        const char *name = luaL_tolstring(L, -1, NULL);
+        const struct capability *row = capability_of_feature(name);
+        if (!row) fields_fail(f, "needs", "needs: a list has features such as \"txn:range\", but not '%s'", name);
+        script_of(L)->scenario.features |= row->bit;
+    }
+    lua_pop(L, 1);
+}
+
 /* Passes the value on top to the library's `prepare`, which validates it and returns generator, number of clients,
  * final generator, recipes, last_call, names of default checks, and source text. Returns whether the workload
  * certainly has no rate. Only a run shows that of a scenario's own generator. */
@@ -238,6 +252,10 @@ static bool read_lua_workload(struct fields *f, uint32_t clients, bool clients_g
     lua_call(L, 3, 7);
     if (lua_isstring(L, -1)) s->scenario.workload_source = script_keep(s, lua_tostring(L, -1));
     lua_pop(L, 1);
+    if (s->scenario.workload_source && lua_istable(L, value)) {
+        if (lua_getfield(L, value, "needs") == LUA_TTABLE) features_read(f);
+        lua_settop(L, value + 6);
+    }
     checks_keep_models(L, s->workload.checks);
     lua_pop(L, 1);
     int generator = value + 1;

@@ -28,6 +28,13 @@ static void read_pairs(const struct fields *f, struct target_settings *out) {
     qsort(out->items, out->count, sizeof *out->items, order_strings);
 }
 
+static void note_setting(const struct script *s, const char *name) {
+    const struct script_options *o = s->load.options;
+    const struct target *t = o->given_target;
+    if (o->lacked_setting && !*o->lacked_setting && t && !t->routed && !target_has_setting(t, name))
+        *o->lacked_setting = xstrdup(name);
+}
+
 /* Sets scenario.target. Returns -1 and sets e if the target refuses a setting. */
 static int choose_target(struct script *s, const struct target_settings *settings, struct error *e) {
     const struct script_options *o = s->load.options;
@@ -46,6 +53,7 @@ static void take_settings(const struct fields *f, struct target_settings *out) {
     struct error e;
     struct fields table = fields_of(f->L, -1, f->what);
     read_pairs(f, out);
+    for (uint32_t i = 0; i < out->count; i++) note_setting(script_of(f->L), out->items[i].key);
     if (choose_target(script_of(f->L), out, &e)) {
         /* The refused setting is the last one of the shortest list that fails. */
         const char *refused = "";
@@ -236,6 +244,33 @@ static int list_messages(lua_State *L) {
     const struct script_options *o = load_options(L, "message_names");
     return push_names(L, o->messages, o->messages_count);
 }
+
+/* foresee(settings): while the scenario is loaded, says that nodes will get these settings ("NAME=VALUE:NAME=VALUE").
+ * An image that they name is then fetched before the run, and a suite knows whether the target has them. */
+static int core_foresee(lua_State *L) {
+    const struct script *s = script_of(L);
+    const struct target *t = s->loaded ? NULL : s->load.options->given_target;
+    if (!t) return 0;
+
+    const char *settings = lua_pushfstring(L, ":%s", luaL_checkstring(L, 1));
+    target_of(lua_pushfstring(L, "%s%s", t->spec, settings));
+    for (const char *at = settings; *at++; at += third_party_name_size(at)) {
+        note_setting(s, lua_pushlstring(L, at, strcspn(at, "=")));
+        lua_pop(L, 1);
+    }
+    return 0;
+}
+
+/* target_implements(name): whether the target has an operation of its own that takes the place of this recipe. */
+static int core_target_implements(lua_State *L) {
+    const struct script *s = script_of(L);
+    const struct target *t = s->loaded ? s->scenario.target : s->load.options->given_target;
+    const char *name = luaL_checkstring(L, 1);
+    lua_pushboolean(L, t && operation_named(name) >= OP_CUSTOM && target_has_operation(t, name));
+    return 1;
+}
+
+const luaL_Reg target_core[] = {{"foresee", core_foresee}, {"target_implements", core_target_implements}, {NULL, NULL}};
 
 const luaL_Reg target_settings_globals[] = {{"use_settings", use_settings},
                                             {"varied_settings", list_varied_settings},

@@ -377,15 +377,6 @@ static int core_parts_waiting(lua_State *L) {
     return 0;
 }
 
-/* foresee(settings): while the scenario is loaded, says that nodes will get these settings, so that an image which they
- * name is fetched before the run. */
-static int core_foresee(lua_State *L) {
-    const struct script *s = script_of(L);
-    const struct target *t = s->loaded ? NULL : s->load.options->given_target;
-    if (t) target_of(lua_pushfstring(L, "%s:%s", t->spec, luaL_checkstring(L, 1)));
-    return 0;
-}
-
 /* jitter(): returns a random delay in seconds for an event of a timeline; 0 before script_reseed. */
 static int core_jitter(lua_State *L) {
     struct script *s = script_of(L);
@@ -399,7 +390,6 @@ const luaL_Reg nemesis_core[] = {{"await", core_await},
                                  {"enter_start", core_enter_start},
                                  {"leave_start", core_leave_start},
                                  {"jitter", core_jitter},
-                                 {"foresee", core_foresee},
                                  {"parts_waiting", core_parts_waiting},
                                  {NULL, NULL}};
 

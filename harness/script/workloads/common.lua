@@ -2,6 +2,7 @@
 local core = ...
 local run = core.import("harness/script/generators/generator_run.lua")
 local gen = core.import("harness/script/generators/generator_clients.lua")
+local needs = core.import("harness/script/workloads/needs.lua")
 local common = { gen = gen, generator = run.generator, reserve = run.reserve_evenly }
 
 local COUNT_MAX = 1000000
@@ -121,6 +122,7 @@ function common.library(workloads, prefix)
       local workload, fields = make(given), {}
       local own_options, is_unchanged = built_options, nil
       given = given_fields(given, own_options)
+      workload.needs = needs.of((prefix or "") .. name, own_options)
       function workload.options() return is_unchanged() and own_options or {} end
       function workload.with(option, number)
         if option == "clients" and number == own_options.watchers then return workload end -- all of them watch

@@ -5,6 +5,8 @@ local gen, generator = common.gen, common.generator
 local later, milliseconds = common.later, common.milliseconds
 local workloads = {}
 
+local LONG_TTL = 10 -- seconds; of the leases for a lock service
+
 -- A lock is a key that exists while a client holds it. The key is attached to a lease, so it disappears if its holder
 -- does. The revision that created it is the fencing token. A client that gets the lock too late releases it.
 local function acquire(ttl)
@@ -41,13 +43,13 @@ end
 -- lease expired: that is a bug of the service, which the check should see.
 local function acquire_from_service(hold)
   return function(store, op)
-    local memory, began, ttl = store.memory, store.now, random(2) == 1 and 2 or 10
+    local memory, began, ttl = store.memory, store.now, random(2) == 1 and 2 or LONG_TTL
     local lease = common.grant_lease(store, "p", milliseconds(ttl))
     local answers, reason = store:try { { "lock", op.key, lease } }
     if not answers then
       local has_no_service = store.error_kind == "wrong step" or store.error_kind == "no such step"
       store:txn { { "revoke", lease } }
-      return has_no_service and acquire(10)(store, op) or store:fail(reason)
+      return has_no_service and acquire(LONG_TTL)(store, op) or store:fail(reason)
     end
     memory[op.key], memory.service = answers[1], true
     local waited = store.now - began
@@ -128,7 +130,9 @@ function workloads.lock(given)
     return { f = "acquire", key = "lock" .. random(o.keys), time = later(ctx, exponential(o.pause)) }
   end)
   local recipes = { release = release, use = use }
-  recipes.acquire = o.service and acquire_from_service(o.hold) or acquire(o.ttl)
+  -- The bundled store has no lock service either. It is still asked, which keeps the runs of its seeds as they are.
+  local asks_service = o.service and (supports "txn:lock" or supports "cluster")
+  recipes.acquire = asks_service and acquire_from_service(o.hold) or acquire(o.service and LONG_TTL or o.ttl)
   if not o.fencing then recipes.acquire, recipes.release = unfenced_recipes(recipes.acquire, o.hold) end
   return generator {
     ordered = true,

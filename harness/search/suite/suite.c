@@ -18,6 +18,7 @@
 #define EXERCISES_BYTES (16u << 20) /* for about 250,000 checks and parts of all tests */
 #define SKIPPED_FAULTS "the faults that --without skips"
 #define SEEDS_LOADED_MAX 100u /* before a scenario is left out; --for has endless seeds */
+#define USUAL_NODES_MIN 3u    /* the built-in nemeses count on a majority and a minority */
 #define TEST_WEIGHT_MAX 4u
 #define SHORT_RUN_S 3.0           /* of real time; a user who has pressed ^C can wait this long */
 #define REPORTS_MAX 10u           /* of a regression test, or with --for; later failures are only listed */
@@ -110,11 +111,9 @@ static void test_free(struct test *t) {
 
 /* Returns what a refused run needed, if the test's target or backend lacks that; or NULL. The caller frees it. */
 static char *need_of_refusal(const struct test *t, const struct pool_report *r) {
-    const struct target *target = target_of(t->options.target);
-    uint32_t offered = capabilities_offered(target, backend_of(target, t->options.world, &t->options.hosts));
-    if (r->refused_needs & ~offered) return xstrdup(capability_first(r->refused_needs & ~offered)->name);
-    if (!r->refused_operations) return NULL;
-    return xformat("the operation `%s`", known_operations[__builtin_ctz(r->refused_operations)].name);
+    uint64_t lacking = run_lacks(&t->options, target_of(t->options.target), r->refused_needs);
+    if (lacking) return xstrdup(capability_first(lacking)->name);
+    return t->has_few_nodes && !r->failed_start ? xformat("at least %u nodes", USUAL_NODES_MIN) : NULL;
 }
 
 static bool skips_all_faults(const struct test *t, uint32_t needs) {
@@ -125,19 +124,38 @@ static bool skips_all_faults(const struct test *t, uint32_t needs) {
 /* Returns a declared need of the scenario that the test's target or world lacks, or NULL. The caller frees it. */
 static char *unmet_need(const struct test *t, struct script *script) {
     const struct scenario *scenario = script_scenario(script);
-    uint32_t unmet = run_unmet_needs(&t->options, scenario);
-    if (unmet) return xstrdup(capability_first(unmet)->name);
+    char *need = run_unmet_need(&t->options, scenario);
+    bool is_skipped = !need && !scenario->has_own_nemesis && skips_all_faults(t, scenario->certain_needs);
+    return is_skipped ? xstrdup(SKIPPED_FAULTS) : need;
+}
 
-    const struct target *target = scenario->target;
-    const char *declared = scenario->operation;
-    if (declared && strcmp(declared, "byzantine") == 0) {
-        if (!target_byzantine_max(target, scenario->world.nodes - scenario->world.spares))
-            return xstrdup("a target that tolerates Byzantine nodes");
-    } else if (declared && !target_has_operation(target, declared)) {
-        return xformat("a target file with the operation `%s`", declared);
-    }
-    if (!scenario->has_own_nemesis && skips_all_faults(t, scenario->certain_needs)) return xstrdup(SKIPPED_FAULTS);
-    return run_unmet_operation(scenario) ? xformat("the operation `%s`", run_unmet_operation(scenario)) : NULL;
+/* Returns a setting that the scenario needs and the target lacks, as unmet_need does. If the scenario does not even
+ * load without it, that is its own error, unless the command line has chosen the target. */
+static char *unmet_setting(const struct suite *s, const struct test *t) {
+    if (!t->options.target || !target_get(t->options.target, &(struct error){""})) return NULL;
+    if (t->error && !s->batch.request.options.target) return NULL;
+    char *name = run_lacked_setting(&t->options);
+    char *need = name ? xformat("a target with the setting `%s`", name) : NULL;
+    free(name);
+    return need;
+}
+
+/* A scenario that places each node in a region loads only with its own number of nodes. If `--set nodes` has broken
+ * it, this returns that number, as unmet_need does. */
+static char *unmet_size(const struct test *t) {
+    struct script_set sets[2 * SETS_MAX];
+    struct run_options o = t->options;
+    o.sets = sets;
+    o.sets_count = 0;
+    for (size_t i = 0; i < t->options.sets_count; i++)
+        if (strcmp(t->options.sets[i].key, "nodes") != 0) sets[o.sets_count++] = t->options.sets[i];
+    struct script *script = t->error && o.sets_count < t->options.sets_count ? run_load_script(&o, NULL) : NULL;
+    if (!script) return NULL;
+
+    const struct world_config *w = &script_scenario(script)->world;
+    char *need = w->regions.count ? xformat("%u nodes for its regions", w->nodes - w->spares) : NULL;
+    script_free(script);
+    return need;
 }
 
 /* A scenario may draw its faults, so the first seed does not speak for the others. */
@@ -186,14 +204,23 @@ static void add_file(struct suite *s, const char *file, bool is_named, struct bu
     }
     char *need = is_named || t->error ? NULL : unmet_need(t, script);
     if (required && !t->error) lua_bundle_list(file, t->source.text, required);
-    if (need && !later_seed_can_run(t)) {
+    if (need && later_seed_can_run(t)) {
+        free(need);
+        need = NULL;
+    }
+    if (!need && !is_named) need = unmet_setting(s, t);
+    if (!need && !is_named) need = unmet_size(t);
+    if (need) {
         leave_out(s, s->tests[--s->count], need);
         free(need);
         script_free(script);
         return;
     }
-    free(need);
     t->optional = !is_named;
+    if (!t->error && t->optional && embedded_find(t->file)) {
+        const struct scenario *k = script_scenario(script);
+        t->has_few_nodes = k->nemeses && k->world.nodes - k->world.spares < USUAL_NODES_MIN;
+    }
     if (!t->error) t->note = scenario_size_warning(script_scenario(script), t->options.target);
     for (size_t i = 0; !t->error && i < script_scenario(script)->expectations_count; i++)
         add_expectation(s, t, &script_scenario(script)->expectations[i]);
@@ -230,7 +257,7 @@ static bool is_scenario(const FTSENT *file) {
 static void add_folder(struct suite *s, const char *path) {
     struct buffer required = {0};
     struct error e;
-    size_t before = s->count;
+    size_t before = s->count, left_out = json_array_size(s->left_out);
     FTS *tree = fts_open((char *[]){(char *)(uintptr_t)path, NULL}, FTS_LOGICAL | FTS_NOCHDIR, compare_entry_names);
     for (FTSENT *entry; tree && (entry = fts_read(tree));) {
         if (entry->fts_info == FTS_D) {
@@ -248,13 +275,16 @@ static void add_folder(struct suite *s, const char *path) {
     if (tree) fts_close(tree);
     if (required.size) leave_out_required(s, before, (const char *)required.data);
     buffer_free(&required);
-    error_set(&e, "the directory %s contains no scenario (*.lua)", path);
+    error_set(&e, "the directory %s contains no scenario %s", path,
+              json_array_size(s->left_out) > left_out ? "that can run on this target" : "(*.lua)");
     if (s->count == before) add_test(s, path, e.text);
 }
 
 static void add_builtin_scenarios(struct suite *s) {
+    size_t before = s->count;
     for (size_t i = 0; i < embedded_files_count; i++)
         if (embedded_is_in(&embedded_files[i], "scenarios")) add_file(s, embedded_files[i].name, false, NULL);
+    if (s->count == before) add_test(s, "scenarios", "no built-in scenario can run on this target; write one for it");
 }
 
 static void add_argument(struct suite *s, const char *argument) {
@@ -331,9 +361,10 @@ static void set_weights(struct suite *s) {
  *| They share the time of `--for`, the limit of `--max-unknown`, the `--out` directory and the
  *| [baseline](hunts.md#baselines) file.
  *|
- *| If a target lacks a feature that a scenario needs, or the mutant that it pins, harrow leaves the scenario out for
- *| that target and says so. JUnit lists it as skipped. It is an error if you named that scenario yourself, or if no
- *| scenario of a directory is left. */
+ *| If a target lacks something that a scenario needs, harrow leaves the scenario out for that target and says so. That
+ *| can be a kind of fault, an operation, a step of `txn`, an isolation level, a setting, a number of nodes, or the
+ *| mutant that the scenario pins. JUnit lists the scenario as skipped. harrow leaves out no scenario that you named
+ *| yourself, and it is an error if no scenario of a directory is left. */
 int suite_load(struct suite *s, const char *const *paths, size_t count) {
     const struct run_batch *b = &s->batch;
     struct error *e = &s->error;

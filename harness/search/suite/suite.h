@@ -65,6 +65,7 @@ struct test { /* a scenario with its options */
     bool uncompared;      /* nothing was compared with the baseline; `compared` says why */
     bool optional;        /* nobody has named its scenario, so it is left out if the target lacks what it needs */
     uint32_t asked_needs; /* of all its runs */
+    bool has_few_nodes;   /* it is also built in, and its nemeses have fewer nodes than they were written for */
     char *lacks;          /* such a need that only a run has shown, or NULL */
     bool announced;       /* suite.on_test has been called */
 };

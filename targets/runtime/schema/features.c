@@ -1,7 +1,8 @@
-/* The features and cluster sizes that a target supports, from its fields `lacks` and `sizes` and its operations. */
+/* What a target file declares that it can do: its fields `lacks`, `steps` and `sizes`. */
 #include "targets/runtime/internal.h"
 
 #include "base/cluster/service_sets.h"
+#include "base/cluster/steps.h"
 
 /*| @type OptionalFeature = ProtocolFeature|"restarts"|"syncs"|"strings"|"early_faults" [target-files/target-basics]
  *| A feature that a target file can list in `lacks`.
@@ -9,6 +10,24 @@
  *| An optional feature that clients can see. */
 static const char *const optional_features[] = {"compare",  "range",    "revision", "grant",   "lock",
                                                 "failover", "restarts", "syncs",    "strings", "early_faults"};
+
+#define HISTORY_STEPS (STEP_BIT(CHANGES) | STEP_BIT(PAST) | STEP_BIT(COMPACT))
+#define LEASE_STEPS (STEP_BIT(GRANT) | STEP_BIT(KEEPALIVE) | STEP_BIT(REVOKE) | STEP_BIT(ATTACH))
+#define LOCK_STEPS (STEP_BIT(LOCK) | STEP_BIT(UNLOCK))
+
+/* The optional features that stand for steps of `txn`. */
+static const struct step_feature {
+    const char *name;
+    uint32_t needed;   /* a target with these steps has the feature */
+    uint32_t excluded; /* by naming it in `lacks` */
+} step_features[] = {
+    {"compare", STEP_BIT(COMPARE), STEP_BIT(COMPARE) | STEP_BIT(ELSE)},
+    {"range", STEP_BIT(RANGE), STEP_BIT(RANGE) | HISTORY_STEPS},
+    {"revision", STEP_BIT(REVISION) | STEP_BIT(RANGE), STEP_BIT(REVISION) | HISTORY_STEPS},
+    {"grant", STEP_BIT(GRANT), LEASE_STEPS | LOCK_STEPS},
+    {"lock", STEP_BIT(LOCK), LOCK_STEPS},
+    {NULL},
+};
 
 bool third_party_is_assumed(const char *feature) {
     return !strcmp(feature, "failover") || !strcmp(feature, "restarts") || !strcmp(feature, "syncs") ||
@@ -36,6 +55,32 @@ void lacks_read(const struct schema_reader *r, void *mask) {
     }
 }
 
+void steps_read(const struct schema_reader *r, void *mask) {
+    for (lua_pushnil(r->L); lua_next(r->L, -2); lua_pop(r->L, 2)) {
+        const char *name = luaL_tolstring(r->L, -1, NULL);
+        if (!step_named(name))
+            schema_fail(r, r->field, "'steps' must list steps of a transaction, such as read and write, but not '%s'%s",
+                        name, did_you_mean(r->L, name, step_names, TXN_STEPS));
+        *(uint32_t *)mask |= steps_with_short_names(step_named(name));
+    }
+    if (!*(uint32_t *)mask) schema_fail(r, r->field, "'steps' is empty; list them, as in { \"read\", \"write\" }");
+}
+
+uint32_t third_party_steps(const struct third_party_target *t, bool *is_declared) {
+    uint32_t steps = t->steps ? t->steps : ALL_STEPS;
+    for (const struct step_feature *f = step_features; f->name; f++)
+        if (t->lacks & feature_bit(f->name)) steps &= ~f->excluded;
+    *is_declared = t->steps != 0;
+    return third_party_has_operation(t, "txn") ? steps : 0;
+}
+
+uint32_t third_party_steps_of_feature(const struct third_party_target *t, const char *feature) {
+    if (!t || third_party_has_operation(t, feature)) return 0;
+    for (const struct step_feature *f = step_features; f->name; f++)
+        if (strcmp(f->name, feature) == 0) return f->needed;
+    return 0;
+}
+
 void sizes_read(const struct schema_reader *r, void *mask) {
     for (lua_pushnil(r->L); lua_next(r->L, -2); lua_pop(r->L, 1)) {
         lua_Integer size = lua_isinteger(r->L, -2) && lua_type(r->L, -1) == LUA_TNUMBER ? lua_tointeger(r->L, -1) : 0;
@@ -51,11 +96,8 @@ bool third_party_supports(const struct third_party_target *t, const char *featur
     if (third_party_is_assumed(feature)) return true;
     if (strcmp(feature, "early_faults") == 0) return !third_party_has(t, "setup") && !t->services.count;
     if (strcmp(feature, "tests") == 0) return third_party_prefers_tests(t);
-    if (strcmp(feature, "revision") == 0 && t->lacks & feature_bit("range")) return false; /* watches read ranges */
-    if (strcmp(feature, "lock") == 0 && t->lacks & feature_bit("grant")) return false;     /* a lock needs a lease */
     if (strcmp(feature, "learners") == 0 && third_party_has(t, "promote_member")) return true;
     if (strcmp(feature, "order") == 0) return third_party_has_operation(t, "txn");
-    if (feature_bit(feature) && third_party_has_operation(t, "txn")) return true;
     return third_party_has_operation(t, feature) || third_party_has(t, feature);
 }
 

@@ -337,6 +337,11 @@ const struct schema_field target_fields[] = {
      *| records later malformed values as JSON strings, and the checks see a value that nobody wrote.
      *| @example operations = { read = function(connection, key) return ok(connection:command("GET", key)) end } */
     {"operations", SCHEMA_MAP, ITEMS(operations), .item = &operation_item, .required = true},
+    /*| @field Target.steps string[] = harrow tries them
+     *| The [steps](target-file.md#transactions) that the operation `txn` supports. Hunts and suites use only the
+     *| workloads that need no others. `harrow target check` prints the list.
+     *| @example steps = { "read", "write", "append" } */
+    {"steps", SCHEMA_TABLE, AT(steps), .read = steps_read},
     /*| @field Target.settings table<string, SettingValue|SettingChoices> [target-files/target-basics]
      *| Declares the [settings](target-file.md#settings) that a user can change with `--target FILE:NAME=VALUE`. Give
      *| each its default, or a list of the allowed values with the default first.
@@ -485,6 +490,10 @@ const struct schema_field target_fields[] = {
      *| - If it keeps them only because you weakened them with a setting, as in `etcd:reads=serializable`, the
      *|   verdict is invalid, to show what the setting breaks.
      *|
+     *| A scenario that a hunt generates asks only for what the system promises, so it is valid in both of these cases.
+     *| The exception is a setting that makes reads stale. Hunts and suites leave out the workloads that need a higher
+     *| isolation level, such as `write_skew` under snapshot isolation.
+     *|
      *| If the guarantees depend on the settings or the number of nodes, make `promises` a function. The function
      *| must work for every cluster size from 1 to 29.
      *| @example promises = { reads = "stale", transactions = "snapshot-isolation" } */
@@ -584,7 +593,8 @@ const struct schema_field target_fields[] = {
      *| - `"lock"`: the lock service
      *| - `"grant"`: leases, and the lock service
      *|
-     *| `harrow target check` skips the steps that need such a feature. If the system runs only with certain numbers
+     *| The last five exclude steps of `txn`, for suites as well; the field `steps` does that more exactly.
+     *| `harrow target check` skips the steps that need a missing feature. If the system runs only with certain numbers
      *| of nodes, list them in `sizes`.
      *| @example lacks = { "range", "grant" } */
     {"lacks", SCHEMA_TABLE, AT(lacks), .read = lacks_read},

@@ -71,7 +71,7 @@ return {
   --   fail(reason)   it did not happen, and never will
   --   retry(reason)  it did not happen, but may succeed later or on another node
   --   info(reason)   it may have happened; choose this for a write if in doubt
-  -- Workloads can also use cas, delete, append, add, set-add and txn.
+  -- Workloads can also use cas, delete, append, add, set-add and txn, or enqueue and dequeue, or send and poll.
   operations = {
     read = function(connection, key)
       local status, body = connection:get(path(key))

@@ -170,6 +170,7 @@ if only and (only.file.operations or only.file.client) then
   file.operations, file.close, file.open = only.file.operations, only.file.close, only.file.open and forward "open"
   file.client = only.file.client and function(cluster) return only.file.client(view(only, cluster)) end
   file.promises, file.lacks = file.promises or only.description.promises, file.lacks or only.file.lacks
+  file.steps = file.steps or only.file.steps
 end
 for _, service in ipairs(serving) do
   if service ~= only and (service.given.operations or service.given.client) then

@@ -64,10 +64,12 @@ example() { # NAME OF THE ROW
 }
 
 # Prints the name of each row and its name for supports(), with a tab between them. Routes are left out, because no
-# scenario can need them: a target does, and tests/targets/kubernetes runs such targets in both worlds.
+# scenario can need them: a target does, and tests/targets/kubernetes runs such targets in both worlds. The rows for
+# operations, steps and isolation levels are tested in tests/harness/run/target_fit.sh.
 rows() {
     sed -n '/^const struct capability capabilities\[\] = {$/,/^};$/p' "$tree/harness/worlds/capabilities.c" |
-        sed -nE '/^    \{0\},$|_ROUTES,/d; /^    \{/!d; s/^[^"]*"([^"]*)", (NULL|"([^"]*)").*/\1\t\3/; p'
+        sed -E '/CAPABILITY_(ROUTES|OPERATIONS|STEPS|SNAPSHOTS|SERIALIZABLE)/d' |
+        sed -nE '/^    \{0\},$/d; /^    \{/!d; s/^[^"]*"([^"]*)", (NULL|"([^"]*)").*/\1\t\3/; p'
 }
 
 file_of() { echo "rows/${1//[^A-Za-z]/-}.lua"; }

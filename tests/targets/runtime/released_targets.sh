@@ -12,7 +12,9 @@ mkdir 8bd299f9-without-lib
 cp 8bd299f9/*.* 8bd299f9-without-lib
 
 for file in */*.lua; do
-    run draw --target "./$file" --seed 1
+    sets=()
+    ! grep -q txn "$file" || sets=(--set workload=register) # which needs no trial of the steps
+    run draw --target "./$file" --seed 1 "${sets[@]}"
     expect_says "$file loads without a warning" "$status $err" '^0 $'
 done
 can "released target files" 'local|programs' || finish
@@ -29,6 +31,10 @@ runs() { # FILE NODES WORLD
 runs 11b9e03/store.lua 1 sim
 runs 11b9e03/redis.lua 1 sim
 runs 3291240f/redis.lua 1 sim
+if ! lacks redis >/dev/null; then
+    workloads() { "$harrow" draw --target "$1" --seed 1 --set workload=none 2>&1 | sed -n 's/.*cluster have//p'; }
+    expect_same "a file without \`steps\` keeps its workloads" "$(workloads ./9b8cdcd1/redis.lua)" "$(workloads redis)"
+fi
 [ "${1:-}" = check-all ] || finish
 # These files look for a script of ZooKeeper's service, which the set-up does not install. They run only its jar.
 sed -i 's,/usr/share/zookeeper/bin/zkServer.sh,/usr/share/java/zookeeper.jar,' ./*/zookeeper.lua
