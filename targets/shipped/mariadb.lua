@@ -145,7 +145,8 @@ return {
   recovery = 60, -- a node of Galera may need a copy of all data
   promises = function(s, size)
     -- Galera compares only the writes of transactions on different nodes, so it allows write skew at any level.
-    local level = size > 1 and s.isolation ~= "read-committed" and "snapshot-isolation" or s.isolation
+    local has_snapshots = s.isolation == "repeatable-read" or size > 1 and s.isolation == "serializable"
+    local level = has_snapshots and "snapshot-isolation" or s.isolation
     return { reads = s.reads == "local" and "stale" or "linearizable", transactions = level }
   end,
   user = true,
@@ -188,8 +189,9 @@ return {
   end,
 
   client = function() return { argv = { python, "-c", client }, base64 = true } end,
-  lacks = { "compare", "range", "grant", "early_faults" }, -- one node must found the cluster, and the others join it
+  lacks = { "early_faults" }, -- one node must found the cluster, and the others join it
   operations = { "read", "write", "cas", "delete", "append", "add", "txn" },
+  steps = { "read", "write", "cas", "delete", "append", "add" },
 }
 
 --| @term mariadb [targets/shipped]
@@ -203,6 +205,9 @@ return {
 --| - `flush` (default: 1): `innodb_flush_log_at_trx_commit`: 0, 1 or 2.
 --| - `reads` (default: `synced`): a Galera node catches up before each statement. With `local`, Galera's default, reads
 --|   may be stale.
+--|
+--| With `repeatable-read`, the target file promises snapshot isolation, which allows write skew. MariaDB provides that
+--| with `innodb_snapshot_isolation`, which is on by default since 11.6.2. Without it, MariaDB also loses updates.
 --|
 --| For a Galera cluster, the target file promises at most snapshot isolation, because Galera enforces `serializable`
 --| only among the transactions of one node. If all nodes are shut down cleanly, the cluster does not recover without an
