@@ -32,7 +32,14 @@ local function cas()
   return generator { clients = 1, idle > 0 and { gen.sleep(idle), ops } or ops }
 end
 
+-- It never reads, because not every system promises that its writes survive a failover.
+local function writes()
+  if not supports "write" then return basic { read = 1 } end
+  return generator { clients = 3, gen.rate(10, function() return { f = "write", key = "k", value = random(1000) } end) }
+end
+
 local workloads = {
+  failover = writes,
   serves = function() return basic { read = 1 } end,
   members = function() return basic { read = 1 } end,
   leader = function() return basic { read = 1 } end, -- not every system promises that writes survive the leader
@@ -132,6 +139,18 @@ elseif step == "leader" and services then
   end
 elseif step == "leader" then
   scenario.nemesis, scenario.time = leader_trial(nil, nil, failover)
+elseif step == "failover" then
+  -- If the leader is not known, killing each node in turn is sure to hit it.
+  local knows_leader, outage = supports "leader" or supports "status", failover + 5
+  local rounds, stop = knows_leader and 1 or scenario.nodes, supports "restarts" and process.kill or process.pause
+  scenario.time, scenario.client, scenario.extra_reads = rounds * (outage + 5), { timeout = 1 }, false
+  scenario.checks = { majority_serves { optional = true }, knows_leader and new_leader { optional = true } or nil }
+  scenario.nemesis = function(cluster)
+    for node = 1, rounds do
+      sleep(4)
+      cluster:during(stop(knows_leader and "leader" or node), outage)
+    end
+  end
 elseif step == "members" then
   local demand, learners = expect, supports("learners")
   scenario.spares, scenario.time = 1, 40

@@ -13,6 +13,7 @@
 
 #include "harness/cli/target/rule_advice.h"
 #include "harness/cli/target/template.h"
+#include "harness/run/judge/service/service.h"
 
 #define SCENARIO "harness/cli/target/steps.lua"
 #define INTERRUPT_POLL_MS 50
@@ -91,6 +92,10 @@ static const struct step leader = {
     "leader", NULL, "harrow finds the leader",
     "`leader` must return the number of the leading node, or `status` the role \"leader\" on that node.\n"
     "With `failover`, another node must lead after the leader is killed."};
+static const struct step failover = {
+    "failover", NULL, NULL,
+    "The `shape` promises that the others serve after any node is killed. If n1 is a primary that nothing replaces,\n"
+    "add `required = { 1 }` to it. If the system needs longer, declare `failover`. Otherwise, it may have a bug."};
 static const struct step members = {
     "members", NULL, "nodes join and leave",
     "`list_members` must return the committed members on every node, with a new `id` for each new node. `node`\n"
@@ -314,6 +319,33 @@ static void report_shape(struct trial *t) {
     buffer_free(&text);
 }
 
+/* Measures the failover that a shape promises, if the file names no time for it. The last run tells whether it does. */
+static void try_failover(struct trial *t) {
+    if (has_stopped(t) || !t->result.assumed_failover_ns) return;
+    snprintf(t->failover, sizeof t->failover, "%g", ns_to_seconds(t->result.assumed_failover_ns));
+    t->sets[t->options.sets_count++] = (struct script_set){"failover", t->failover};
+    bool has_verdict = run_step(t, failover.name);
+
+    double longest_s = 0;
+    for (size_t i = 0; i < t->result.checks_count; i++) {
+        const struct check_result *c = &t->result.checks[i];
+        if (!strcmp(c->name, "new_leader") || !strcmp(c->name, "majority_serves"))
+            longest_s = MAX(longest_s, c->measured.greatest);
+    }
+    char *advice = xformat("it took %.1f s. Until you declare a limit, harrow allows %s s, which makes hunts slow.\n"
+                           "Add this to the target file: failover = %.0f,",
+                           longest_s, t->failover, service_failover_to_declare_s(longest_s));
+    struct step measured = failover;
+    measured.passed = advice;
+    if (has_verdict && t->result.verdict == VERDICT_VALID)
+        report(t, &measured, PASSED, NULL);
+    else if (!interrupt_count)
+        report(t, &failover, has_verdict && t->result.verdict == VERDICT_UNKNOWN ? UNKNOWN : FAILED,
+               has_verdict ? t->result.why : t->error.text);
+    t->options.sets_count--;
+    free(advice);
+}
+
 static bool own_service_names_leader(const struct services *all) {
     for (uint32_t i = 0; i < all->count; i++)
         if (all->list[i].has_leader && !all->list[i].is_shipped) return true;
@@ -345,6 +377,7 @@ static void try_all_steps(struct trial *t) {
              runner_has_no_leader(t->runner)   ? "the `shape` says that there is no leader"
              : !target_names_leader(t->target) ? "without `leader` or `status`, no fault can aim at the leader"
                                                : NULL);
+    try_failover(t);
     if (!t->target->services.count)
         try_step(t, &members, members.name,
                  !t->target->changes_members ? "without `list_members`, no scenario can change the membership"

@@ -131,7 +131,7 @@ return {
         cluster:during(process.kill("all"), 0.01)
         sleep(%s)
         cluster:stop(full)
-        sleep(%s)]], disk "disk.full", either(1, 2000), T(3), T(2), T(2)) } },
+        sleep(%s)]], disk "disk.full", either(1, 300), T(3), T(2), T(2)) } },
 
   -- A power loss follows the errors at once for a node that ignores them, or that tries again. Another comes later, for
   -- a node that exits, and then trusts what it can read.

@@ -192,7 +192,7 @@ local function rows(d, cluster, parts)
     -- A node may stop at an error of its disk. One that then forgets its state would be a crash too many.
     { name = "disk", weight = 2, needs = "known_bugs durable restarts syncs fuse", mild = true, forms = {
       tagged("writes", code("disk.error(%s, { sync = %s, write = %s })", some, either(0.1, 0.5), either(0, 0, 0.1))),
-      tagged("writes", code("disk.full(%s, { bytes = %s })", some, either(1, 2000))),
+      tagged("writes", code("disk.full(%s, { bytes = %s })", some, either(1, d.bundled and 2000 or 300))),
       tagged("writes", code("disk.slow(%s, { by = %s })", some, T(0.01, 0.1))) } },
     { name = "unreadable", needs = "known_bugs durable fuse", uses = "kill", focus = true, forms = {
       code('all_of(disk.read_error("there", { read = %s }), process.restart("there", { down = 0.01 }))',

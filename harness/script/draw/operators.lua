@@ -58,7 +58,8 @@ end
 local function add_faults_of_changes(d, run, pool, tags, out, sizes, how) -- the last two are fields of churn {}
   local named, moments, calm = run.offer.named, run.parts.change_moments, run.times.calm
   local function is_drawn(name, p) return core.contains(pool.faults, named[name]) and chance(p) end
-  for _ = 1, #moments > 0 and #named.moment.forms > 0 and 2 or 0 do
+  -- In a short run, two faults at the same moment would only hide each other.
+  for _ = 1, #named.moment.forms > 0 and math.min(run.size.dense and #moments or 2 * #moments, 2) or 0 do
     local fault, moment, schedule = d:form_of(named.moment), choose(moments), schedules.any(run)
     if is_drawn("moment", 0.4) then out:add_every(fault, calm, schedule, code("when = %s", name_from { moment })) end
   end

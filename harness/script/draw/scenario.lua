@@ -292,7 +292,7 @@ local TEMPLATE = [[
 --| By default, harrow generates each feature this often:
 --|
 --| - a [classic experiment](hunts.md#classic-experiments) in place of all that follows: for a third-party system, the
---|   odd seeds up to 25, and then 1 run in 5; for a bundled protocol, seeds 31 to 43, and then 1 run in 23; for an
+--|   odd seeds up to 31, and then 1 run in 5; for a bundled protocol, seeds 31 to 46, and then 1 run in 23; for an
 --|   application, seeds 8, 11, 14 and 17, and then 1 run in 11.
 --| - two or three faults around one node, together or in sequence; some wait for a [moment](hunts.md#moments): a third
 --|   of the nemeses.

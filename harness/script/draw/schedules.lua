@@ -53,11 +53,15 @@ local function starts_at_once(row) return not row.waits end
 -- whether the first fault is mild.
 local function compose(d, words, out, row, others)
   local chosen, parts, degrees = { row, choose(others), chance(0.33) and choose(others) or nil }, {}, {}
+  -- A third crash would find no node that runs. A third-party node may also exit at an error of its disk.
+  local may_exit = not d.bundled and #where(chosen, function(part) return part.name == "disk" end) > 0
+  if not d.bundled and #where(chosen, function(part) return part.crashes end) == 3 then chosen[3] = nil end
   for degree = 1, 3 do
     local before = #parts
     for _, part in ipairs(chosen) do
       if severity(part) == degree then
         local aimed = (degree == 1 or #parts == before) and (part == row or chance(0.7))
+          and not (may_exit and part.crashes)
         parts[#parts + 1] = out:write(d:form_of(part), aimed and words.focused or words.nearby)
       end
     end
@@ -125,7 +129,12 @@ function schedules.add_faults(d, run, pool, out)
     local aim = at_moment and code("when = %s", text.name_from(moments)) or (composed or row.focus) and on_one
     -- A mild fault has no effect on a node that is silenced, so it gets a head start.
     local head_start = not run.size.dense and 3 or has_mild and 1.5 or 0
-    local delay = begins_mildly and 0 or math.min(head_start * run.cluster.timeout, run.times.time / 8)
+    local longest = run.times.time / (run.size.dense and 5 or 8)
+    local delay = begins_mildly and 0 or math.min(head_start * run.cluster.timeout, longest)
+    -- One nemesis hits a cluster that is still forming. The others wait until it has links and disks in use.
+    if i > 1 and run.size.dense and run.times.is_early and not run.times.faults_end then
+      delay = delay + run.times.time / 3
+    end
     out:add_every(fault, run.times.calm + delay, schedules.any(run, begins_mildly), aim)
   end
 end

@@ -369,7 +369,8 @@ const struct schema_field target_fields[] = {
     {"upkeep", SCHEMA_MAP, ITEMS(upkeep), .item = &operation_item},
     /*| @field Target.failover seconds [target-files/target-timing]
      *| The time within which the system promises to replace a lost leader. It is the default limit of the [liveness
-     *| checks](checks.md#service-level-checks). If it is set, hunts also test that a healthy quorum keeps serving.
+     *| checks](checks.md#service-level-checks). If the file has only a [shape](target-file.md#the-shape-of-a-system),
+     *| harrow allows a generous time, which makes hunts slower. `harrow target check` then prints a value to declare.
      *| @example failover = 5 */
     {"failover", SCHEMA_SECONDS, AT(failover_ns), .low = 0.001, .high = 86400},
     /*| @field Target.recovery seconds = 10

@@ -13,6 +13,10 @@ bool service_rests_on_assumed_failover(const struct service_check *k) {
     return k->optional && !k->limit_ns && (k->kind == SERVICE_NEW_LEADER || k->kind == SERVICE_MAJORITY_SERVES);
 }
 
+double service_failover_to_declare_s(double measured_s) {
+    return ceil(FAILOVER_MARGIN * MAX(measured_s, 1));
+}
+
 uint64_t failover_of(const struct facts *f, const struct subject *subject, const struct service_check *k) {
     if (subject->failover_ns) return subject->failover_ns;
     return service_rests_on_assumed_failover(k) ? f->service.assumed_failover_ns : 0;
@@ -65,7 +69,7 @@ void review_assumed_failover(const struct facts *f, const struct subject *subjec
     uint32_t leaders = nodes_that_led(f, subject);
     if (out->verdict == VERDICT_VALID && measures_failover(k, subject, leaders))
         result_caveat(out, "the target file has no `failover`; add the line `failover = %.0f,`",
-                      ceil(FAILOVER_MARGIN * MAX(out->measured.greatest, 1)));
+                      service_failover_to_declare_s(out->measured.greatest));
     else if (out->verdict != VERDICT_VALID && mask_count(leaders) == 1)
         result_caveat(out,
                       "only %s ever led: if nothing replaces it, add `required = { %d }` to the target file's `shape`; "

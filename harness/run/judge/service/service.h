@@ -25,6 +25,7 @@ int service_check_fits(const struct services *all, const struct service_check *k
 
 /* Whether the check takes its limit from service_facts.assumed_failover_ns, if there is one. */
 bool service_rests_on_assumed_failover(const struct service_check *k);
+double service_failover_to_declare_s(double measured_s); /* adds a margin */
 
 /* Whether nodes were cut off from the majority, and each time all clients turned to other nodes. */
 bool clients_left_minorities(const struct facts *f);
