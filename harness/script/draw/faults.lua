@@ -155,8 +155,10 @@ local function rows(d, cluster, parts)
     { name = "delay", weight = 3, needs = "known_bugs links", mild = true, forms = {
       code("network.delay { to = %s, by = { %s, %s }, jitter = 0 }", leader, T(0.4), T(0.95)),
       code("network.delay { by = %s, jitter = 0%s }", T(0.2, 1, 5), links) } },
+    -- The followers of a third-party leader may send nothing but answers, so those must lag before it falls silent.
     { name = "lag", weight = 2, weight_if = { third_party = 8 }, needs = "known_bugs links", mild = true, forms = {
-      code("all_of(network.lag { to = %s, by = %s, step = %s }, %s)", leader, T(1.4, 3.5), T(0.7), either(
+      code("%snetwork.lag { to = %s, by = %s, step = %s }, %s)",
+        d.bundled and "all_of(" or code("staggered(%s, ", T(0.3)), leader, T(1.4, 3.5), T(0.7), either(
         code('partition.one_way(%s, "followers")', leader),
         code("network.delay { from = %s, by = %s }", leader, T(9)))) } },
     -- A node keeps some peers, and hears the others late. Two followers may never talk, so the leader is one of those.

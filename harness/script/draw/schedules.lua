@@ -97,6 +97,7 @@ local function nemesis_count(d, run, faults)
   if run.times.faults_end then return run.offer.byzantine and pick(1, 2, 3) or pick(0, 1, 2) end
   if run.load.single_fault then return 1 end
   -- An operation of several steps needs some time between the faults, or none of its kind succeeds.
+  if run.size.dense and run.times.is_early then return pick(1, 1, 2) end -- with more, a cluster hardly ever forms
   if run.size.dense then return run.workload.simple and pick(1, 2, 2, 3, 3) or pick(1, 1, 1, 2) end
   return d.bundled_process and pick(1, 1, 2) or pick(1, 2, 2, 3, 3, 4)
 end
@@ -131,7 +132,7 @@ function schedules.add_faults(d, run, pool, out)
     local head_start = not run.size.dense and 3 or has_mild and 1.5 or 0
     local longest = run.times.time / (run.size.dense and 5 or 8)
     local delay = begins_mildly and 0 or math.min(head_start * run.cluster.timeout, longest)
-    -- One nemesis hits a cluster that is still forming. The others wait until it has links and disks in use.
+    -- One nemesis hits a cluster that is still forming. The other waits until it has links and disks in use.
     if i > 1 and run.size.dense and run.times.is_early and not run.times.faults_end then
       delay = delay + run.times.time / 3
     end
