@@ -126,7 +126,7 @@ struct run_result {
     bool failed_start;      /* the nodes or the test commands did not come up, and their logs tell why */
     bool is_over_budget;    /* `early_stop` has cut the run, because it took too many events */
     bool is_idle;           /* nothing exercised the application, although its target does not say `tests = false` */
-    uint64_t assumed_failover_ns; /* if only the target's shape promises that any node can be replaced; or else 0 */
+    uint64_t failover_ns; /* within which the target promises to do without any one node, if only by its shape; or 0 */
     struct known_result known;
     struct check_result *checks;
     size_t checks_count;

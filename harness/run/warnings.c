@@ -99,9 +99,9 @@ static void warn_of_assumed_failover(const struct runner *r, struct run_result *
     bool is_used = false;
     for (size_t i = 0; i < s->checks_count; i++)
         is_used |= s->checks[i].kind == CHECK_SERVICE && service_rests_on_assumed_failover(&s->checks[i].service);
-    if (!assumed_ns || quorums_indispensable(&r->world->quorums, first_nodes(out->nodes))) return;
-    out->assumed_failover_ns = assumed_ns;
-    if (!is_used) return;
+    if (quorums_indispensable(&r->world->quorums, first_nodes(out->nodes))) return;
+    out->failover_ns = assumed_ns ? assumed_ns : r->target->failover_ns;
+    if (!assumed_ns || !is_used) return;
     run_result_warn(out, text_printf("the target file has no `failover`, so harrow allows %g s for one. `harrow target "
                                      "check` measures it, and prints the line to add. If n1 is a primary that nothing "
                                      "replaces, add `required = { 1 }` to the `shape` instead",

@@ -138,10 +138,10 @@ elseif step == "leader" and services then
     for i = #trials, 1, -1 do trials[i](cluster) end -- each before those that it depends on
   end
 elseif step == "leader" then
-  scenario.nemesis, scenario.time = leader_trial(nil, nil, failover)
+  scenario.nemesis, scenario.time = leader_trial(nil, nil, 0)
 elseif step == "failover" then
   -- If the leader is not known, killing each node in turn is sure to hit it.
-  local knows_leader, outage = supports "leader" or supports "status", failover + 5
+  local knows_leader, outage = supports "leader" or supports "status", math.max(2 * failover, 1) + 3
   local rounds, stop = knows_leader and 1 or scenario.nodes, supports "restarts" and process.kill or process.pause
   scenario.time, scenario.client, scenario.extra_reads = rounds * (outage + 5), { timeout = 1 }, false
   scenario.checks = { majority_serves { optional = true }, knows_leader and new_leader { optional = true } or nil }

@@ -91,11 +91,11 @@ static const struct step restart = {
 static const struct step leader = {
     "leader", NULL, "harrow finds the leader",
     "`leader` must return the number of the leading node, or `status` the role \"leader\" on that node.\n"
-    "With `failover`, another node must lead after the leader is killed."};
+    "In a service with `failover`, another node must lead after the leader is killed."};
 static const struct step failover = {
     "failover", NULL, NULL,
-    "The `shape` promises that the others serve after any node is killed. If n1 is a primary that nothing replaces,\n"
-    "add `required = { 1 }` to it. If the system needs longer, declare `failover`. Otherwise, it may have a bug."};
+    "The file promises that the others serve after any node is killed. If n1 is a primary that nothing replaces, add\n"
+    "`required = { 1 }` to the `shape`. If the system needs longer, say so in `failover`. Or else it has a bug."};
 static const struct step members = {
     "members", NULL, "nodes join and leave",
     "`list_members` must return the committed members on every node, with a new `id` for each new node. `node`\n"
@@ -319,10 +319,11 @@ static void report_shape(struct trial *t) {
     buffer_free(&text);
 }
 
-/* Measures the failover that a shape promises, if the file names no time for it. The last run tells whether it does. */
+/* Measures the failover with the checks of a hunt. The last run tells whether the target promises one. */
 static void try_failover(struct trial *t) {
-    if (has_stopped(t) || !t->result.assumed_failover_ns) return;
-    snprintf(t->failover, sizeof t->failover, "%g", ns_to_seconds(t->result.assumed_failover_ns));
+    if (has_stopped(t) || !t->result.failover_ns || t->target->services.count) return;
+    if (!target_supports(t->target, "failover")) return;
+    snprintf(t->failover, sizeof t->failover, "%g", ns_to_seconds(t->result.failover_ns));
     t->sets[t->options.sets_count++] = (struct script_set){"failover", t->failover};
     bool has_verdict = run_step(t, failover.name);
 
@@ -332,9 +333,11 @@ static void try_failover(struct trial *t) {
         if (!strcmp(c->name, "new_leader") || !strcmp(c->name, "majority_serves"))
             longest_s = MAX(longest_s, c->measured.greatest);
     }
-    char *advice = xformat("it took %.1f s. Until you declare a limit, harrow allows %s s, which makes hunts slow.\n"
-                           "Add this to the target file: failover = %.0f,",
-                           longest_s, t->failover, service_failover_to_declare_s(longest_s));
+    char *advice = t->target->failover_ns
+                       ? xformat("it took %.1f s, and the file allows %s s", longest_s, t->failover)
+                       : xformat("it took %.1f s. Until you declare a limit, harrow allows %s s, which makes hunts "
+                                 "slow.\nAdd this to the target file: failover = %.0f,",
+                                 longest_s, t->failover, service_failover_to_declare_s(longest_s));
     struct step measured = failover;
     measured.passed = advice;
     if (has_verdict && t->result.verdict == VERDICT_VALID)
@@ -354,7 +357,9 @@ static bool own_service_names_leader(const struct services *all) {
 
 static void try_all_steps(struct trial *t) {
     bool started = run_step(t, serves.name);
-    if (!interrupt_count) report(t, &starts, started ? PASSED : FAILED, t->error.text);
+    struct step start = starts;
+    if (!t->result.failed_start) start.fix = "Correct what the message names."; /* such as the `shape` */
+    if (!interrupt_count) report(t, &start, started ? PASSED : FAILED, t->error.text);
     const struct step *answers = target_supports(t->target, "client") ? &program_serves : &serves;
     if (!has_stopped(t)) judge_run(t, is_readable(t->target) ? answers : &runs);
     if (!has_stopped(t)) allow_for_slow_start(t);
@@ -438,8 +443,6 @@ static int try_both_worlds(struct trial *t, struct error *e) {
 static void add_sets(struct trial *t) {
     size_t count = 0;
     t->sets[count++] = (struct script_set){"step", serves.name};
-    snprintf(t->failover, sizeof t->failover, "%g", (double)t->target->failover_ns / 1e9);
-    if (t->target->failover_ns) t->sets[count++] = (struct script_set){"failover", t->failover};
     for (size_t i = 0; i < t->options.sets_count; i++) t->sets[count++] = t->options.sets[i];
     t->options.sets = t->sets;
     t->options.sets_count = count;
@@ -500,7 +503,10 @@ static void print_next_step(struct cli *c, const struct trial *t) {
     const char *how = drawn ? ": harrow hunt"
                             : ", write a scenario with a generator for its operations and `nemesis = anything "
                               "{}`\n(docs/guides/hunt.md), and run: harrow hunt SCENARIO";
-    fprintf(cli_out(c), "\nThe target works. To look for bugs%s --target %s\n", how, o.target);
+    fprintf(cli_out(c), "\nThe target works. To look for bugs%s --target %s", how, o.target);
+    for (size_t i = 0; i < t->options.sets_count; i++)
+        if (strcmp(t->sets[i].key, "nodes") == 0) fprintf(cli_out(c), " --set nodes=%s", t->sets[i].value);
+    fputc('\n', cli_out(c));
     if (t->lacks_load)
         fprintf(cli_out(c), "First give it tests. If a service runs them, set its `suite` to true (under x-harrow for "
                             "Compose or manifests).\n");

@@ -115,8 +115,8 @@ struct member_facts {
 };
 
 struct recovery_facts {
-    uint64_t healed_ns; /* when every fault had ended */
-    uint64_t limit_ns;  /* `settle` */
+    uint64_t healed_ns;   /* when every fault had ended */
+    uint64_t limit_ns;    /* `settle` */
     uint64_t promised_ns; /* the target file's `recovery`, or 0 */
     bool several_leaders;
     bool compares_states;   /* false with --no-invariants */

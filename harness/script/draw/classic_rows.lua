@@ -23,12 +23,12 @@ local power_loss, stall = disk(text.tagged("power", "disk.power_loss")), disk "d
 -- Each life of `node` is a little longer than the one before, so it gets one step further with its snapshot. Slow links
 -- and syncs make each step last for about that long.
 local crashes_while_catching_up = code([[local slow = cluster:start(all_of(network.delay { nodes = node, by = %s }%s))
-        for life = 0, 10 do
+        for life = 1, 8 do
           sleep((life + uniform(0, 0.5)) * %s)
           cluster:during(%s(node), 0.01)
         end
         sleep(%s)
-        cluster:stop(slow)]], T(0.05), word "slow_syncs_of_node", T(0.15), word "crash", T(2))
+        cluster:stop(slow)]], T(0.05), word "slow_syncs_of_node", T(0.3), word "crash", T(2))
 
 -- A form is the body of a function of the cluster.
 local function outage_by(fault) return code("cluster:during(%s, %s)", fault, outage) end

@@ -139,8 +139,9 @@ end
 
 -- A client program is a process, and a few of them must do. Otherwise some clients must be left for the nodes that
 -- serve, while the others wait for the faulty one.
-local function clients_of(d, classic, nodes)
+local function clients_of(d, classic, name, nodes)
   if classic.leases then return 6 end
+  if name == "queue" then return nodes end -- each dequeue with an unknown outcome can excuse a lost element
   return nodes * (not d.bundled and supports "client" and 2 or classic.pinned and 8 or 4)
 end
 
@@ -159,7 +160,7 @@ function classics.plan(d, classic, run)
   run.offer = text.extend(run.offer, { twins = 0, liars = 0, byzantine = false })
   run.workload = workload_of(classic, load, unit)
   run.theme = { classic = classic, workload = run.workload, unit = unit, outage = outage, checks = checks }
-  run.load = { clients = clients_of(d, classic, run.cluster.nodes), keys = choose(load.keys),
+  run.load = { clients = clients_of(d, classic, run.workload.name, run.cluster.nodes), keys = choose(load.keys),
     rate = math.ceil(math.min(load.operations / time, 60 / unit)), pinned = classic.pinned == true,
     sided = classic.pinned == "side", timeout = not d.bundled and client_timeout or nil }
   run.times = { calm = calm, time = time, faults_end = time, tests_quorum = checks ~= nil }
@@ -184,7 +185,7 @@ function classics.nemeses(d, run)
     absent = either("partition.one", not d.forgets and "process.kill"),
     stalled = run.cluster.nodes > 1 and either('"all"', "cluster:without(leader)") or '"all"',
     slow_syncs_of_node = d:may_use "stall" and d:holds "known_bugs fuse"
-      and text.tagged("undeclared_disk", code(", disk.stall(node, { by = %s })", T(0.08))) or "",
+      and text.tagged("undeclared_disk", code(", disk.stall(node, { by = %s })", T(0.2))) or "",
     restart_others = d.forgets and "" or either("", restart, restart),
     lost_beside_leader = math.max(classic.shape.spare - 1, 0) })
   local out = text.writer(words, unit)

@@ -248,7 +248,7 @@ static int new_lua_check(lua_State *L) {
  *| side](checks.md#clients-on-one-side).
  *|
  *| Killed and paused nodes are no part of a quorum, so a leader whose followers are dead is in a minority, too. A node
- *| that got SIGTERM still counts for its side.
+ *| that got SIGTERM still counts for its side. A broker's `enqueue` and `send` count as writes.
  *| @option service string -- the service to check; required if the target has services
  *| @options CheckOptions
  *| @example minority_refuses {} */

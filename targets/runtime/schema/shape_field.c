@@ -46,6 +46,9 @@ static void read_nodes(const struct schema_reader *r, void *mask) {
             lua_remove(L, -2);
         }
         lua_Integer number = lua_tointeger(L, -1);
+        if (!lua_isnumber(L, -1))
+            schema_fail(r, r->field, "%s has '%s'; write the number of a node, such as 1", r->name,
+                        luaL_tolstring(L, -1, NULL));
         if (number < 1 || number > (lua_Integer)size)
             schema_fail(r, r->field,
                         "%s has %s, but the nodes of this cluster have the numbers 1 to %u; set `nodes`, "

@@ -1,10 +1,33 @@
 #!/usr/bin/env bash
 # What a declared shape promises is checked, even if the target file has no `failover`. The systems are scripted.
 # Tier: check
+# Tier: ci measured
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
 can "the promises of a shape" programs || finish
+
+if [ "${1:-}" = measured ]; then
+    cp "$tree"/tests/trust/toy/toy.{lua,py} .
+    check_toy() { # FIELDS, OPTION...
+        echo "local t = require 'toy'
+          t.shape, t.operations = { leaders = 'one', serves = 'any' }, { read = t.operations.read, write = t.operations.write }
+          t.list_members, t.add_member, t.remove_member, t.promote_member, t.starts_before_add = nil
+          $1
+          return t" >store.lua
+        run target check store.lua --world sim "${@:2}"
+    }
+    check_toy 't.failover = nil'
+    expect_said "target check measures the failover" 0 '^ok +failover +it took [0-2]\.[0-9] s' 'file: failover = [3-9],'
+    check_toy 't.failover = 0.1'
+    expect_said "and holds the system to a declared one" 1 '^failed +failover .*the limit is 0\.1 s'
+    check_toy 't.shape.required = { 1 }' --set nodes=3
+    expect_said "its last line keeps the number of nodes" 0 'harrow hunt --target store.lua --set nodes=3$'
+    expect "a fixed primary has no such step" [ "$(grep -c '^[a-z]* *failover' out.txt)" = 0 ]
+    check_toy 't.shape.required = { "n1" }'
+    expect_said "a wrong shape is no fault of a node" 1 'write the number of a node' '^Correct what the message names'
+    finish
+fi
 
 # The fault begins at 1 s. The last three arguments are Lua, and may use the node `n` and the time `t`.
 system() { # FIELDS, WHEN A NODE LEADS, WHEN IT SERVES, ITS INDEX
@@ -42,6 +65,10 @@ expect_said "a system that never fails over is invalid" 1 "majority_serves +inva
 run run s.lua --target ./store.lua --seed 1 --no-report --json
 expect_same_again "the stored run has the assumed time"
 
+system "$plain failover = 1," 'n == 1' 'n == 1 and (t < 0.9 or t > 7.5)'
+try "$takeover" 'process.pause(1)' 6
+expect_said "the advice also comes with a declared failover" 1 "new_leader +invalid .*$advice"
+
 system "$plain" 'n == 1' 'n == 1 and (t < 0.9 or t > 7.5)'
 try "$takeover" 'process.pause(1)' 6
 expect_said "after a shorter fault, it is not valid either" 2 "majority_serves +unknown .*$advice"
@@ -65,6 +92,11 @@ expect_said "a failover of 2.5 s is measured, with a margin" 0 'new_leader +vali
 system "$fixed" 'n == 1'
 try "$refusal" 'partition.isolate(1)' 3
 expect_said "a primary that is cut off must not acknowledge writes" 1 'minority_refuses +invalid'
+sed -i 's/write = write/enqueue = write/' store.lua
+sed -i 's/register { .*/generator { clients = 3, gen.rate(10, function() return { f = "enqueue", value = 1 } end) },/' s.lua
+run run s.lua --target ./store.lua --seed 1 --no-report
+expect_said "nor must a broker accept elements" 1 'minority_refuses +invalid'
+system "$fixed" 'n == 1'
 for fault in kill pause; do
     try "$refusal" "process.$fault { 2, 3 }" 3
     expect_said "nor after a $fault of its backups" 1 'minority_refuses +invalid .*its side \(n1\).*n2 n3 did not run'

@@ -35,13 +35,20 @@ struct minority_writes {
     size_t asked, lost, unknown;
 };
 
+/* A broker's own operations have no class, because harrow cannot make up a probe for them. But these two are writes. */
+static bool is_write(const struct history *h, const struct request *r) {
+    if (r->class != REQUEST_OTHER || r->op >= h->count) return r->class == REQUEST_WRITE;
+    const char *name = history_function_name(h, h->f[r->op]);
+    return strcmp(name, "enqueue") == 0 || strcmp(name, "send") == 0;
+}
+
 static struct minority_writes count_writes(const struct timeline *t) {
     const struct service_facts *s = &t->facts->service;
     struct minority_writes n = {0};
     struct roles roles = {0};
     struct request_cursor cursor = {0};
     for (const struct request *r; (r = next_sent_request(s, &cursor));) {
-        if (r->class != REQUEST_WRITE || !is_for_subject(t->subject, r)) continue;
+        if (!is_write(t->facts->history, r) || !is_for_subject(t->subject, r)) continue;
         uint32_t minorities = lasting_minorities(t, r->sent_ns, r->sent_ns);
         if (!minorities) continue;
 

@@ -8,9 +8,14 @@
 #include <math.h>
 
 #define FAILOVER_MARGIN 3 /* times the measured wait, since an election can end in a tie more than once */
+#define FIXED_PRIMARY "only %s ever led: if nothing replaces it, add `required = { %d }` to the target file's `shape`"
+
+static bool is_about_failover(const struct service_check *k) {
+    return k->kind == SERVICE_NEW_LEADER || k->kind == SERVICE_MAJORITY_SERVES;
+}
 
 bool service_rests_on_assumed_failover(const struct service_check *k) {
-    return k->optional && !k->limit_ns && (k->kind == SERVICE_NEW_LEADER || k->kind == SERVICE_MAJORITY_SERVES);
+    return k->optional && !k->limit_ns && is_about_failover(k);
 }
 
 double service_failover_to_declare_s(double measured_s) {
@@ -39,8 +44,8 @@ const char *why_unsuited(const struct facts *f, const struct subject *subject, c
     if (k->kind == SERVICE_MINORITY_REFUSES && f->service.declared.count)
         return can_have_minority(f, subject) ? NULL : "each node is a quorum by itself";
 
-    bool is_of_shape = k->kind == SERVICE_NEW_LEADER || k->kind == SERVICE_MAJORITY_SERVES;
-    if (!is_of_shape || !f->service.assumed_failover_ns) return "it is optional, and the target file has no `failover`";
+    if (!is_about_failover(k) || !f->service.assumed_failover_ns)
+        return "it is optional, and the target file has no `failover`";
     if (k->kind == SERVICE_NEW_LEADER && !can_lose_any_node(f, subject)) return "nothing replaces the leader";
     return NULL;
 }
@@ -58,23 +63,26 @@ static bool measures_failover(const struct service_check *k, const struct subjec
     return subject->leaders == LEADERS_NONE || subject->leaders == LEADERS_ANY;
 }
 
-void review_assumed_failover(const struct facts *f, const struct subject *subject, const struct service_check *k,
-                             struct check_result *out) {
-    if (subject->failover_ns || !k->optional || k->kind == SERVICE_MINORITY_REFUSES || out->is_note) return;
+void review_failover(const struct facts *f, const struct subject *subject, const struct service_check *k,
+                     struct check_result *out) {
+    if (!k->optional || !is_about_failover(k) || out->is_note) return;
     if (!can_lose_any_node(f, subject)) { /* a scenario for all targets may hit only the node that this one needs */
-        if (out->not_exercised) service_skip(out, "the shape needs a node that nothing replaces");
+        if (out->not_exercised && !subject->failover_ns)
+            service_skip(out, "the shape needs a node that nothing replaces");
         return;
     }
 
     uint32_t leaders = nodes_that_led(f, subject);
-    if (out->verdict == VERDICT_VALID && measures_failover(k, subject, leaders))
+    if (subject->failover_ns) {
+        if (out->verdict == VERDICT_INVALID && mask_count(leaders) == 1 && f->service.declared.count)
+            result_caveat(out, FIXED_PRIMARY, node_names_of(leaders).text, __builtin_ctz(leaders) + 1);
+    } else if (out->verdict == VERDICT_VALID && measures_failover(k, subject, leaders)) {
         result_caveat(out, "the target file has no `failover`; add the line `failover = %.0f,`",
                       service_failover_to_declare_s(out->measured.greatest));
-    else if (out->verdict != VERDICT_VALID && mask_count(leaders) == 1)
-        result_caveat(out,
-                      "only %s ever led: if nothing replaces it, add `required = { %d }` to the target file's `shape`; "
-                      "otherwise declare `failover`",
-                      node_names_of(leaders).text, __builtin_ctz(leaders) + 1);
-    else if (out->verdict == VERDICT_INVALID)
+    } else if (out->verdict != VERDICT_VALID && mask_count(leaders) == 1) {
+        result_caveat(out, FIXED_PRIMARY "; otherwise declare `failover`", node_names_of(leaders).text,
+                      __builtin_ctz(leaders) + 1);
+    } else if (out->verdict == VERDICT_INVALID) {
         result_caveat(out, "if the system needs longer, declare `failover` in the target file");
+    }
 }

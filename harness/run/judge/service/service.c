@@ -162,7 +162,7 @@ struct check_result judge_subject(const struct facts *f, const struct service_ch
     struct timeline t = timeline_of(f, subject, limited.limit_ns);
     kinds[k->kind].judge(&t, &limited, &out);
     free(t.periods);
-    review_assumed_failover(f, subject, k, &out);
+    review_failover(f, subject, k, &out);
     if (out.verdict != VERDICT_UNKNOWN) out.reason = NULL;
     if (out.verdict == VERDICT_INVALID) result_anomaly(&out, "%s", kinds[k->kind].anomaly);
     return out;

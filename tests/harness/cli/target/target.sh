@@ -112,7 +112,7 @@ echo 'return { nodes = 1, time = 1, min_ops = 1, workload = register { clients =
   nemesis = function(cluster) cluster:kill("leader") end }' >aimed.lua
 run run aimed.lua --target planted.lua --no-report
 expect_says "a fault that waits for a leader in vain says so" "$status $(grep '^why' out.txt)" '^2 .*has no .leader. or'
-planted leader 'takes over' 't.failover = 1'
+planted failover 'no leader.*the limit is 1 s' 't.failover = 1'
 run target check planted.lua --world sim --json
 expect "--json prints JSON" is_json <out.txt
 # The node needs a file on its disk, which it sees only if the simulated steps have left the mounts alone.

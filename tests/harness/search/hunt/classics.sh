@@ -27,7 +27,7 @@ expect_never() { expect "$1" [ "$(count "$2")" -eq 0 ]; }
 draws() {
     local fault rate seconds operations=0 classic='times = 1, min = 0, max'
     target 'failover = 5, shape = { leaders = "one", serves = "any" },'
-    draw_seeds 1 26 --target ./store.lua
+    draw_seeds 1 32 --target ./store.lua
     for fault in process.kill process.pause partition.isolate; do
         expect_drawn "$fault holds the leader for longer than the limit of 6.5 s" \
             "during\($fault\(\"leader\"\), 8\.125\).*majority_serves.*new_leader"
@@ -46,7 +46,7 @@ draws() {
     done < <(grep -v "$classic" drawn.txt | sed -E 's/.* time = ([0-9]+),.* rate = ([0-9]+).*/\1 \2/')
     expect "a quarter of the others are busy" [ $operations -ge 10 ]
 
-    draw_seeds 1 26 --target ./store.lua --set faults=-kill,-power
+    draw_seeds 1 32 --target ./store.lua --set faults=-kill,-power
     expect_never "an excluded fault is in no experiment" 'process\.kill|power_loss'
     expect_drawn "the other experiments remain" 'majority_serves'
     for set in classic=none faults=cut time=5; do
@@ -64,14 +64,14 @@ draws() {
     draw_seeds 1 1 --target ./store.lua
     expect_drawn "without \`failover\`, the fault outlasts the generous time" 'kill\("leader"\), 41\.25\)'
     target 'shape = { leaders = "one", serves = "any", required = { 1 } },'
-    draw_seeds 1 26 --target ./store.lua
+    draw_seeds 1 32 --target ./store.lua
     expect_never "a fixed primary gets no failover" 'majority_serves|new_leader'
     expect_drawn "but it must not write alone" 'minority_refuses' 2
     target 'shape = { leaders = "any", serves = "all", quorum = 1 }, lacks = { "syncs" },'
-    draw_seeds 1 26 --target ./store.lua
+    draw_seeds 1 32 --target ./store.lua
     expect_never "nodes that work alone, and without syncs, get neither" 'minority_refuses|disk\.'
 
-    draw_seeds 31 43 --target raft
+    draw_seeds 31 46 --target raft
     expect_drawn "a bundled protocol gets them, too" "$classic" 12
     draw_seeds 8 17 --target "$tree/docs/examples/billing/billing.lua"
     expect_drawn "and so does an application" 'new_leader \{ service = "etcd"' 3
