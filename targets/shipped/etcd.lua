@@ -388,5 +388,8 @@ return {
 --|   is gone, this is the known bug "unsynced member folder".
 --| - On 3.4.23, `list-append` or `rw-register` finds G-single-item-realtime, and one transaction only reads. This is
 --|   probably the stale read #20418, because the same faults cause both.
+--| - On 3.4.23, a read returns an old value after the leader was paused. This is probably #20418, too.
+--| - After failed syncs and a power loss, a node with a longer log than the new leader's never becomes ready. The cause
+--|   is unconfirmed; the other nodes seem to have acknowledged entries that were only in their page caches.
 --| - On 3.4.23, two members that join at the same time hang while starting. The cause is unconfirmed; they seem to wait
 --|   for each other.

@@ -11,7 +11,8 @@ if [ "${1:-}" = measured ]; then
     cp "$tree"/tests/trust/toy/toy.{lua,py} .
     check_toy() { # FIELDS, OPTION...
         echo "local t = require 'toy'
-          t.shape, t.operations = { leaders = 'one', serves = 'any' }, { read = t.operations.read, write = t.operations.write }
+          t.shape = { leaders = 'one', serves = 'any' }
+          t.operations = { read = t.operations.read, write = t.operations.write }
           t.list_members, t.add_member, t.remove_member, t.promote_member, t.starts_before_add = nil
           $1
           return t" >store.lua
@@ -56,12 +57,12 @@ plain='shape = { leaders = "one", serves = "any" },'
 fixed='shape = { leaders = "one", serves = "any", required = { 1 } },'
 takeover='new_leader { optional = true }, majority_serves { optional = true }'
 refusal='minority_refuses { optional = true }'
-advice='only n1 ever led: if nothing replaces it, add `required = \{ 1 \}`'
+advice='only n1 ever led: if nothing replaces it, add .required = \{ 1 \}'
 
 system "$plain" 'n == 1' 'n == 1 and (t < 0.9 or t > 41)'
 try "$takeover" 'process.pause(1)' 40
 expect_said "a system that never fails over is invalid" 1 "majority_serves +invalid .*the limit is 31 s.*$advice" \
-    'new_leader +invalid .*the limit is 30 s' '^note .*no `failover`, so harrow allows 30 s'
+    'new_leader +invalid .*the limit is 30 s' '^note .*no .failover., so harrow allows 30 s'
 run run s.lua --target ./store.lua --seed 1 --no-report --json
 expect_same_again "the stored run has the assumed time"
 
@@ -87,13 +88,13 @@ expect_said "a guessed shape promises nothing" 0 'minority_refuses +valid +not c
 
 system "$plain" 'n == 1 and t < 1 or n == 2 and t > 3.5'
 try "$takeover" 'process.pause(1)' 6
-expect_said "a failover of 2.5 s is measured, with a margin" 0 'new_leader +valid .*add the line `failover = [89],`'
+expect_said "a failover of 2.5 s is measured, with a margin" 0 'new_leader +valid .*add the line .failover = [89],'
 
 system "$fixed" 'n == 1'
 try "$refusal" 'partition.isolate(1)' 3
 expect_said "a primary that is cut off must not acknowledge writes" 1 'minority_refuses +invalid'
 sed -i 's/write = write/enqueue = write/' store.lua
-sed -i 's/register { .*/generator { clients = 3, gen.rate(10, function() return { f = "enqueue", value = 1 } end) },/' s.lua
+sed -i 's/register { .*/generator { clients = 3, gen.rate(10, function() return { f = "enqueue" } end) },/' s.lua
 run run s.lua --target ./store.lua --seed 1 --no-report
 expect_said "nor must a broker accept elements" 1 'minority_refuses +invalid'
 system "$fixed" 'n == 1'
@@ -123,5 +124,6 @@ run run s.lua --target ./store.lua --seed 1 --no-report
 expect_said "a recovery that only the scenario allows is named" 0 \
     "recovers +valid .*exceeds the target file's .recovery. of 1 s, but the scenario allows 20 s"
 run draw --target ./store.lua --seed 2
-expect_says "a hunt allows the file's time and the length of the run" "$out" 'time = 8, settle = 9,|time = 12, settle = 13,'
+expect_says "a hunt allows the file's time and the length of the run" "$out" \
+    'time = 8, settle = 9,|time = 12, settle = 13,'
 finish

@@ -12,15 +12,15 @@
 # The first seeds that find these bugs. All others take at most 30. After a change to the generated scenarios, a bug may
 # show only before its entry; correct the entry then.
 declare -A known_seeds=(
-    [raft/transfer-never-ends]=1705 [raft/old-reply-counted]=132 [raft/lease-after-transfer]=35
+    [raft/transfer-never-ends]=44 [raft/old-reply-counted]=132 [raft/lease-after-transfer]=65
     [raft/vote-despite-lease]=59 [raft/vote-after-restart]=59 [raft/refusal-confirms-round]=132
     [raft/vote-after-late-reply]=160 [multipaxos/wiped-acceptor]=512 [multipaxos/handover-ends-any-lease]=65
     [paxos/read-round-reused]=121 [paxos/repeats-payloads]=224 [epaxos/endless-dependencies]=127
-    [epaxos/repeats-payloads]=224 [chain/own-grant-omitted]=69 [pbft/first-prepared-wins]=58
+    [epaxos/repeats-payloads]=224 [chain/own-grant-omitted]=239 [pbft/first-prepared-wins]=362
     [pbft/false-history]=491 [pbft/full-queue]=1200 [pbft/endless-transfer]=346 [pbft/follows-one-replica]=362
     [pbft/proposal-below-top]=1640
     [chain/resends-backlog]=959 [paxos/fixed-deadlines]=2026
-    [store/sync-error-ignored]=112 [store/no-sync-at-start]=286 [store/torn-tail-refused]=112
+    [store/sync-error-ignored]=40 [store/no-sync-at-start]=40 [store/torn-tail-refused]=112
 )
 
 every=${1:-1} bugs=0

@@ -13,7 +13,9 @@ can "the independent store" 'programs|fuse' || finish
 
 cp "$here/servers/store.lua" .
 "${CC:-cc}" -O1 -g "$here"/servers/*.c -o server
-hunt() { run hunt --target "./store.lua:bin=$PWD/server:defect=$1" --no-shrink --no-report --no-coverage --json "${@:2}"; }
+hunt() { # DEFECT OPTION...
+    run hunt --target "./store.lua:bin=$PWD/server:defect=$1" --no-shrink --no-report --no-coverage --json "${@:2}"
+}
 
 if [ "${1:-first}" = first ]; then
     for case in ack-before-sync=3 deposed-says-retry=5; do

@@ -101,5 +101,9 @@ correct() {
     expect_status "a correct third-party system survives them" 0
 }
 
-"${1:-draws}"
+case ${1:-draws} in
+draws) draws ;;
+finds) finds ;;
+correct) correct ;;
+esac
 finish

@@ -1,10 +1,10 @@
-// The clients' protocol. A request is a line of fields with tabs between them:
-//
-//   GET key | PUT key value | CAS key old new | APPEND key text | DELETE key      (an empty `old` means absent)
-//   ADD id address | PROMOTE id | REMOVE id | TRANSFER id | SNAPSHOT | STATUS | MEMBERS
-//
-// The answer is a line, too: "OK [value]", "MISMATCH", "RETRY reason" if nothing happened, "ERROR reason" for a bad
-// request, or "UNKNOWN reason" if the request may still take effect. Followers refuse requests.
+/* The clients' protocol. A request is a line of fields with tabs between them:
+ *
+ *   GET key | PUT key value | CAS key old new | APPEND key text | DELETE key      (an empty `old` means absent)
+ *   ADD id address | PROMOTE id | REMOVE id | TRANSFER id | SNAPSHOT | STATUS | MEMBERS
+ *
+ * The answer is a line, too: "OK [value]", "MISMATCH", "RETRY reason" if nothing happened, "ERROR reason" for a bad
+ * request, or "UNKNOWN reason" if the request may still take effect. Followers refuse requests. */
 #define _GNU_SOURCE
 #include "store.h"
 
@@ -12,7 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { PROMOTION_LAG = 100 }; // entries that a learner may be behind
+enum { PROMOTION_LAG = 100 }; /* entries that a learner may be behind */
 
 static void answer(Connection *client, const char *text) {
     put_text(&client->out, "%s\n", text);
@@ -59,7 +59,7 @@ static void put_state(Buffer *text) {
     put_text(text, "}");
 }
 
-// Logs the state whenever the role, the term, the vote or the commit index has changed.
+/* Logs the state whenever the role, the term, the vote or the commit index has changed. */
 void report_state(void) {
     static uint64_t reported[4];
     uint64_t state[4] = {node.role, node.term, node.vote, node.commit};
@@ -116,7 +116,7 @@ static Id take_id(Slice *arguments) {
     return strtoull(take_word(arguments, word), NULL, 10);
 }
 
-// Makes the requested change in `config` and returns NULL, or else returns the answer.
+/* Makes the requested change in `config` and returns NULL, or else returns the answer. */
 static const char *edit_config(Config *config, Slice verb, Slice arguments) {
     Id id = take_id(&arguments);
     Member *member = find_member(config, id);
@@ -145,7 +145,7 @@ static const char *edit_config(Config *config, Slice verb, Slice arguments) {
     return NULL;
 }
 
-// One member changes at a time, and only once this leader knows that no earlier change can come back.
+/* One member changes at a time, and only once this leader knows that no earlier change can come back. */
 static void change_members(Connection *client, Slice verb, Slice arguments) {
     Config config = node.config;
     bool settled = committed_in_term() && config.index <= node.commit;
@@ -203,7 +203,7 @@ void clients_applied(uint64_t index, bool matched) {
         if (client->state == WRITING && client->index == index) answer(client, matched ? "OK" : "MISMATCH");
 }
 
-// A read needs the lease, or else a quorum's answer to a message that was sent after the read arrived.
+/* A read needs the lease, or else a quorum's answer to a message that was sent after the read arrived. */
 void clients_serve_reads(void) {
     if (!committed_in_term() && !defect(EARLY_READ)) return;
     for (Connection *client = connections; client; client = client->next)

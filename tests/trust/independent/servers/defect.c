@@ -1,4 +1,4 @@
-// The names of the planted defects, and the choice of one.
+/* The names of the planted defects, and the choice of one. */
 #include "defect.h"
 
 #include "util.h"

@@ -1,5 +1,5 @@
-// The two files of a node: the write-ahead log "wal", which also holds the term and the vote, and "snapshot".
-// The node exits after any I/O error, because it no longer knows what is on the disk.
+/* The two files of a node: the write-ahead log "wal", which also holds the term and the vote, and "snapshot".
+ * The node exits after any I/O error, because it no longer knows what is on the disk. */
 #define _GNU_SOURCE
 #include "store.h"
 
@@ -12,7 +12,7 @@
 #define LAZY_SYNC_DELAY (200 * MS)
 
 enum { SECTOR = 512 };
-enum { WAL_BASE = 1, WAL_STATE, WAL_ENTRY }; // an entry replaces all earlier ones from its index on
+enum { WAL_BASE = 1, WAL_STATE, WAL_ENTRY }; /* an entry replaces all earlier ones from its index on */
 
 static int wal = -1;
 static Buffer unwritten;
@@ -100,7 +100,7 @@ void disk_sync(void) {
     mark_durable();
 }
 
-// Replaces the file by one that holds just what is in memory.
+/* Replaces the file by one that holds just what is in memory. */
 void disk_rewrite_log(void) {
     unwritten.size = 0;
     note_numbers(WAL_BASE, node.base, node.base_term);
@@ -142,7 +142,7 @@ static void replay(Slice body) {
     }
 }
 
-// A power loss leaves zeros in the sectors of an append that it did not save. Other damage is corruption.
+/* A power loss leaves zeros in the sectors of an append that it did not save. Other damage is corruption. */
 static bool has_empty_sector(Slice file, size_t from, size_t to) {
     while (from < to) {
         size_t end = MIN((from / SECTOR + 1) * SECTOR, file.size);
@@ -187,11 +187,11 @@ bool disk_load(void) {
     release(&file);
 
     if (node.base > node.snapshot.index) die("the log begins after the snapshot");
-    if (term_at(node.snapshot.index) != node.snapshot.term) // the node stopped while it installed this snapshot
+    if (term_at(node.snapshot.index) != node.snapshot.term) /* the node stopped while it installed this snapshot */
         log_reset(node.snapshot.index, node.snapshot.term);
     node.config = config_at(last_index());
 
-    // What was read may be only in the cache, and after a failed sync no later sync would save it. So write it anew.
+    /* What was read may be only in the cache, and after a failed sync no later sync would save it. So write it anew. */
     if (has_snapshot) disk_save_snapshot();
     disk_rewrite_log();
     return true;

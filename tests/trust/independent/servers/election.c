@@ -1,4 +1,4 @@
-// Terms, roles and elections with a pre-vote, and the dispatch of the peers' messages.
+/* Terms, roles and elections with a pre-vote, and the dispatch of the peers' messages. */
 #define _GNU_SOURCE
 #include "store.h"
 
@@ -14,7 +14,7 @@ static void reset_election_timer(void) {
 
 void election_start(void) {
     srandom((unsigned)wall_time() ^ (unsigned)getpid() ^ (unsigned)node.id * 2654435761u);
-    node.leader_heard = now(); // before the restart, this node may have backed a lease
+    node.leader_heard = now(); /* before the restart, this node may have backed a lease */
     reset_election_timer();
 }
 
@@ -76,7 +76,7 @@ static void campaign(Role role, bool invited) {
     count_supporter(node.id);
 }
 
-// A node whose removal is not yet committed may be the only one that can win.
+/* A node whose removal is not yet committed may be the only one that can win. */
 static bool may_campaign(void) {
     if (is_voter(&node.config, node.id)) return true;
     if (node.config.index <= node.commit) return false;
@@ -118,17 +118,17 @@ static void follow(Id leader) {
     reset_election_timer();
 }
 
-// Leases rest on this: while a node has a leader, it helps to elect no other.
+/* Leases rest on this: while a node has a leader, it helps to elect no other. */
 static bool has_leader(void) {
     return node.role == LEADER || now() < node.leader_heard + ELECTION_TIMEOUT;
 }
 
 void on_message(const Message *message) {
     MessageType type = message->type;
-    if (message->to != node.id) return; // for an earlier owner of this address
+    if (message->to != node.id) return; /* for an earlier owner of this address */
     if ((type == PRE_VOTE || type == VOTE) && !message->flag && has_leader()) return;
 
-    // The term of a pre-vote has not begun, so it changes nobody's term.
+    /* The term of a pre-vote has not begun, so it changes nobody's term. */
     if (type == PRE_VOTE) {
         if (message->term <= node.term)
             reply_to(message, (Message){.type = NEWER_TERM});

@@ -1,4 +1,4 @@
-// The state machine: a hash table from keys to values. A command is a client's request line, as in client.c.
+/* The state machine: a hash table from keys to values. A command is a client's request line, as in client.c. */
 #include "store.h"
 
 #include <stdlib.h>
@@ -12,7 +12,7 @@ typedef struct Item {
 } Item;
 
 static Item *buckets[BUCKETS];
-static uint64_t total_hash; // the sum of the items' hashes
+static uint64_t total_hash; /* the sum of the items' hashes */
 
 static Item **place_of(Slice key) {
     Item **place = &buckets[crc32(key.data, key.size) % BUCKETS];

@@ -1,4 +1,4 @@
-// The replicated log in memory, and the memberships that it holds.
+/* The replicated log in memory, and the memberships that it holds. */
 #include "store.h"
 
 #include <assert.h>
@@ -81,7 +81,7 @@ Config take_config(Slice *slice) {
     return config;
 }
 
-// The membership in force at an index, which must not be below the snapshot's.
+/* The membership in force at an index, which must not be below the snapshot's. */
 Config config_at(uint64_t index) {
     for (index = MIN(index, last_index()); index > node.snapshot.index; index--) {
         if (entry_at(index)->kind != ENTRY_CONFIG) continue;

@@ -1,8 +1,9 @@
-// A replicated key-value store with Raft: the command line, the start of a node, and its main loop.
-//
-//   store ID ADDRESS SNAPSHOT_EVERY DEFECT [ID=ADDRESS]...
-//
-// The pairs are the founding members. A node that joins a running cluster gets none. Files go to the current directory.
+/* A replicated key-value store with Raft: the command line, the start of a node, and its main loop.
+ *
+ *   store ID ADDRESS SNAPSHOT_EVERY DEFECT [ID=ADDRESS]...
+ *
+ * The pairs are the founding members. A node that joins a running cluster gets none. Files go to the current
+ * directory. */
 #define _GNU_SOURCE
 #include "store.h"
 
@@ -17,7 +18,7 @@ static uint32_t parse_address(const char *text) {
     return address.s_addr;
 }
 
-// All founders begin with the same first entry, which names them.
+/* All founders begin with the same first entry, which names them. */
 static void bootstrap(char **founders) {
     Config config = {.index = 1};
     for (; *founders; founders++) {
@@ -54,8 +55,8 @@ static void run_round(void) {
     if (node.applied - node.snapshot.index >= node.snapshot_every) snapshot_take();
 }
 
-int main(int count, char **arguments) {
-    if (count < 5) die("usage: store ID ADDRESS SNAPSHOT_EVERY DEFECT [ID=ADDRESS]...");
+int main(int argc, char **arguments) {
+    if (argc < 5) die("usage: store ID ADDRESS SNAPSHOT_EVERY DEFECT [ID=ADDRESS]...");
     node.id = strtoull(arguments[1], NULL, 10);
     node.address = parse_address(arguments[2]);
     node.snapshot_every = strtoull(arguments[3], NULL, 10);

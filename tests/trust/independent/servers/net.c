@@ -1,5 +1,5 @@
-// The sockets and the poll call. A node sends to each peer on a link that it opens itself, and receives on the
-// connections that it accepts. Messages are dropped when a link fails; the protocol repeats what matters.
+/* The sockets and the poll call. A node sends to each peer on a link that it opens itself, and receives on the
+ * connections that it accepts. Messages are dropped when a link fails; the protocol repeats what matters. */
 #define _GNU_SOURCE
 #include "store.h"
 
@@ -22,7 +22,7 @@ typedef struct {
     uint32_t address;
     int fd;
     enum { DOWN, CONNECTING, UP } state;
-    Time due; // the earliest next attempt, or the end of this one
+    Time due; /* the earliest next attempt, or the end of this one */
     Buffer out;
 } Link;
 
@@ -73,7 +73,7 @@ static void open_link(Link *link) {
     link->fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
     if (link->fd < 0) return;
     tune(link->fd);
-    // TCP's back-off would keep an old connection silent long after a partition has healed.
+    /* TCP's back-off would keep an old connection silent long after a partition has healed. */
     if (!defect(STALLED_LINK_KEPT)) set_option(link->fd, IPPROTO_TCP, TCP_USER_TIMEOUT, UNACKNOWLEDGED_MS);
     link->state = CONNECTING;
     link->due = now() + CONNECT_TIMEOUT;
@@ -142,7 +142,7 @@ static void deliver_messages(Connection *connection) {
     drop_front(&connection->in, done);
 }
 
-// The length of the client's next request with its newline, or 0 if there is none that can begin now.
+/* The length of the client's next request with its newline, or 0 if there is none that can begin now. */
 static size_t next_request(const Connection *client) {
     if (!client->from_client || client->state != IDLE || client->in.size == 0) return 0;
     const uint8_t *end = memchr(client->in.data, '\n', client->in.size);
@@ -178,7 +178,7 @@ static void watch(Buffer *list, int fd, bool for_writing) {
     put(list, &entry, sizeof entry);
 }
 
-// Waits for input until the deadline, and handles it.
+/* Waits for input until the deadline, and handles it. */
 void net_receive(Time deadline) {
     static Buffer list;
     Time time = now();
@@ -198,7 +198,7 @@ void net_receive(Time deadline) {
     if (poll(fds, list.size / sizeof *fds, timeout) < 0 && errno != EINTR) die("cannot poll: %s", strerror(errno));
 
     for (Link *link = links; link < links + link_count; link++, event++) {
-        if (event->revents & (POLLIN | POLLERR | POLLHUP)) // a peer sends nothing on a link but its end
+        if (event->revents & (POLLIN | POLLERR | POLLHUP)) /* a peer sends nothing on a link but its end */
             close_link(link);
         else if (event->revents & POLLOUT)
             link->state = UP;

@@ -1,11 +1,11 @@
-// Log replication on both sides, the commit rule, the leader's lease, and applying what is committed.
+/* Log replication on both sides, the commit rule, the leader's lease, and applying what is committed. */
 #include "store.h"
 
 #include <assert.h>
 
 enum { BATCH_ENTRIES = 64, BATCH_BYTES = 65536, WINDOW_ENTRIES = 1024, WINDOW_BYTES = 262144 };
 
-// The time, but never the same twice, so that stamps also give the order of events.
+/* The time, but never the same twice, so that stamps also give the order of events. */
 Time next_stamp(void) {
     static Time latest;
     Time time = now();
@@ -35,7 +35,7 @@ bool is_responsive(const Peer *peer) {
     return peer->heard > 0 && now() < peer->heard + ELECTION_TIMEOUT;
 }
 
-// Makes the leader's peers agree with its latest membership.
+/* Makes the leader's peers agree with its latest membership. */
 void update_peers(void) {
     for (size_t i = node.peer_count; i-- > 0;) {
         if (find_member(&node.config, node.peers[i].member.id)) continue;
@@ -63,7 +63,7 @@ uint64_t propose(EntryKind kind, Slice data) {
     return last_index();
 }
 
-// The highest value that a quorum of the voters has reached.
+/* The highest value that a quorum of the voters has reached. */
 static int64_t quorum_value(int64_t own, int64_t (*value_of)(const Peer *)) {
     int64_t values[MAX_MEMBERS + 1], best = 0;
     size_t count = 0;
@@ -94,7 +94,7 @@ bool committed_in_term(void) {
     return term_at(node.commit) == node.term;
 }
 
-// The latest stamp at which this node is known to have been the only leader.
+/* The latest stamp at which this node is known to have been the only leader. */
 Time quorum_confirmed(void) {
     return quorum_value(INT64_MAX, confirmation_of);
 }
@@ -103,7 +103,7 @@ bool holds_lease(void) {
     return !node.lease_forfeited && lease_clock() < quorum_value(INT64_MAX, lease_of);
 }
 
-// Where the leader should try next: at the end of a short log, or before all entries of the conflicting term.
+/* Where the leader should try next: at the end of a short log, or before all entries of the conflicting term. */
 static uint64_t retry_point(uint64_t rejected) {
     if (rejected > last_index()) return last_index();
     uint64_t index = rejected;
@@ -138,7 +138,7 @@ void on_append(const Message *message) {
     reply_to(message, (Message){.type = APPEND_REPLY, .flag = true, .index = MAX(index, node.base)});
 }
 
-// Sends the next batch of entries, or none. A peer that needs a snapshot gets an append that matches any log.
+/* Sends the next batch of entries, or none. A peer that needs a snapshot gets an append that matches any log. */
 static void send_append(Peer *peer, bool with_entries) {
     uint64_t previous = peer->next > node.base ? peer->next - 1 : 0;
     Buffer batch = {0};
@@ -153,7 +153,7 @@ static void send_append(Peer *peer, bool with_entries) {
     release(&batch);
 }
 
-// Any reply in this term shows that the peer followed this leader after the request was sent.
+/* Any reply in this term shows that the peer followed this leader after the request was sent. */
 Peer *note_reply(const Message *message) {
     Peer *peer = find_peer(message->from);
     if (!peer) return NULL;

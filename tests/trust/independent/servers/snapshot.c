@@ -1,4 +1,4 @@
-// Snapshots: taking them, cutting the log, and sending them piece by piece to a follower that has fallen behind.
+/* Snapshots: taking them, cutting the log, and sending them piece by piece to a follower that has fallen behind. */
 #include "store.h"
 
 #define CHUNK_TIMEOUT (1000 * MS)
@@ -6,7 +6,7 @@
 enum { CHUNK_SIZE = 65536, MAX_HELD_ENTRIES = 10000 };
 
 static struct {
-    uint64_t term, index; // the sender's term and the snapshot's index, which identify the image
+    uint64_t term, index; /* the sender's term and the snapshot's index, which identify the image */
     Buffer image;
 } incoming;
 
@@ -19,7 +19,7 @@ static void encode_snapshot(void) {
     kv_save(image);
 }
 
-// Makes an image the node's snapshot and its applied state.
+/* Makes an image the node's snapshot and its applied state. */
 void snapshot_load(Slice image) {
     bool running = node.applied > 0;
     node.snapshot.index = take_number(&image);
@@ -33,7 +33,7 @@ void snapshot_load(Slice image) {
     encode_snapshot();
 }
 
-// Keeps some entries for followers that are a little behind, and more for those that are catching up.
+/* Keeps some entries for followers that are a little behind, and more for those that are catching up. */
 static uint64_t compaction_point(void) {
     uint64_t upto = node.applied - MIN(node.applied, node.snapshot_every / 4);
     for (size_t i = 0; i < node.peer_count; i++) {
@@ -79,7 +79,7 @@ void snapshot_send(Peer *peer) {
 void snapshot_tick(Peer *peer) {
     if (peer->image.size == 0 || now() < peer->chunk_sent + CHUNK_TIMEOUT || defect(SNAPSHOT_NOT_RESENT)) return;
     if (peer->image_index < node.base)
-        release(&peer->image); // too old to be of use: begin again with the current one
+        release(&peer->image); /* too old to be of use: begin again with the current one */
     else if (is_responsive(peer))
         send_chunk(peer);
 }
@@ -87,7 +87,7 @@ void snapshot_tick(Peer *peer) {
 void on_chunk_reply(const Message *message) {
     Peer *peer = note_reply(message);
     if (!peer || message->index != peer->image_index || message->offset >= peer->image.size) return;
-    if (message->offset == peer->image_offset) return; // a duplicate
+    if (message->offset == peer->image_offset) return; /* a duplicate */
     peer->image_offset = message->offset;
     send_chunk(peer);
 }
@@ -95,12 +95,12 @@ void on_chunk_reply(const Message *message) {
 static void install(Slice image) {
     Slice header = image;
     uint64_t index = take_number(&header), term = take_number(&header);
-    if (term_at(index) == term) { // the log has it all, and what follows may have been acknowledged
+    if (term_at(index) == term) { /* the log has it all, and what follows may have been acknowledged */
         node.commit = index;
         return;
     }
     say("installing a snapshot at %" PRIu64, index);
-    disk_sync(); // the term on the disk must never be older than the snapshot's
+    disk_sync(); /* the term on the disk must never be older than the snapshot's */
     snapshot_load(image);
     log_reset(index, term);
     node.config = node.snapshot.config;

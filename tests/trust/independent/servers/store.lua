@@ -1,4 +1,5 @@
 -- The target file of the store: how harrow starts its nodes, talks to them, and what they promise.
+-- luacheck: read globals fail info json ok retry tcp
 local PORT = 7001
 
 local defects = {

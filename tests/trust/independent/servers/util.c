@@ -1,4 +1,4 @@
-// Clocks, logging, byte buffers and checksummed records.
+/* Clocks, logging, byte buffers and checksummed records. */
 #define _GNU_SOURCE
 #include "util.h"
 

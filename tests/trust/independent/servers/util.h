@@ -1,4 +1,4 @@
-// Helpers that every part of the store uses: clocks, logging, byte buffers and checksummed records.
+/* Helpers that every part of the store uses: clocks, logging, byte buffers and checksummed records. */
 #ifndef UTIL_H
 #define UTIL_H
 
@@ -10,10 +10,10 @@
 #define MIN(a, b) ((a) < (b) ? (a) : (b))
 #define MAX(a, b) ((a) > (b) ? (a) : (b))
 
-typedef int64_t Time; // in nanoseconds
+typedef int64_t Time; /* in nanoseconds */
 #define MS INT64_C(1000000)
 
-Time now(void); // the monotonic clock
+Time now(void); /* the monotonic clock */
 Time wall_time(void);
 
 PRINTF_LIKE(1, 2) void say(const char *format, ...);
@@ -26,7 +26,7 @@ typedef struct {
     size_t size, capacity;
 } Buffer;
 
-// Bytes that somebody else owns. The take functions consume them from the front.
+/* Bytes that somebody else owns. The take functions consume them from the front. */
 typedef struct {
     const uint8_t *data;
     size_t size;
@@ -34,7 +34,7 @@ typedef struct {
 
 void put(Buffer *buffer, const void *data, size_t size);
 void put_number(Buffer *buffer, uint64_t number);
-void put_slice(Buffer *buffer, Slice slice); // with its length
+void put_slice(Buffer *buffer, Slice slice); /* with its length */
 PRINTF_LIKE(2, 3) void put_text(Buffer *buffer, const char *format, ...);
 void drop_front(Buffer *buffer, size_t size);
 void release(Buffer *buffer);
@@ -44,13 +44,13 @@ bool same(Slice a, Slice b);
 bool is_word(Slice slice, const char *word);
 uint64_t take_number(Slice *slice);
 Slice take_slice(Slice *slice);
-Slice take_field(Slice *slice); // up to the next tab
+Slice take_field(Slice *slice); /* up to the next tab */
 
-// Files and peer connections hold records: a mark, the length, two checksums, the body, and the mark again.
+/* Files and peer connections hold records: a mark, the length, two checksums, the body, and the mark again. */
 typedef enum { RECORD_OK, RECORD_SHORT, RECORD_BAD } RecordStatus;
 
 void put_record(Buffer *buffer, Slice body);
-// Sets `extent` to the number of bytes that are known to belong to the record, even if the record is bad.
+/* Sets `extent` to the number of bytes that are known to belong to the record, even if the record is bad. */
 RecordStatus parse_record(Slice input, Slice *body, size_t *extent);
 
 #endif
