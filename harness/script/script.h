@@ -56,7 +56,7 @@ struct script_options {
     size_t messages_count;
     /* If the scenario is refused because it lacks a key of `sets`, that key is stored here. May be NULL. */
     struct unknown_key *unknown_key;
-    /* Gets the first setting that the scenario names and the target lacks, which the caller frees. May be NULL. */
+    /* Gets a copy of scenario.lacked_setting, even if the scenario does not load. The caller frees it. May be NULL. */
     char **lacked_setting;
     uint32_t name_capabilities; /* those that the world has if it knows before the run that they are needed */
     bool prepares_disks;        /* the world must know before the run whether there will be disk faults */
@@ -148,12 +148,13 @@ struct scenario { /* the plain data of a scenario; the script owns it */
     struct world_config world;   /* mutant, seed and invariants are filled in by the run */
     const struct target *target; /* with the settings below; NULL without script_options.use_settings */
     struct target_settings target_settings;
-    uint32_t leader_nodes;  /* mask of the nodes on which the leader should be; 0 means any node */
-    uint32_t needs;         /* mask of the capabilities (nemesis/fault.h) to prepare for; it may have too many */
-    uint32_t certain_needs; /* those that the nemeses have declared: without them, a run is refused at its start */
-    uint64_t features;      /* the capabilities without which its workload is no test, such as steps of `txn` */
-    bool has_own_nemesis;   /* a nemesis runs a function of the scenario, which declares nothing */
-    uint32_t open_needs;    /* those that the run lacks, but would get by starting again */
+    uint32_t leader_nodes;      /* mask of the nodes on which the leader should be; 0 means any node */
+    uint32_t needs;             /* mask of the capabilities (nemesis/fault.h) to prepare for; it may have too many */
+    uint32_t certain_needs;     /* those that the nemeses have declared: without them, a run is refused at its start */
+    uint64_t features;          /* the capabilities without which its workload is no test, such as steps of `txn` */
+    bool has_own_nemesis;       /* a nemesis runs a function of the scenario, which declares nothing */
+    uint32_t open_needs;        /* those that the run lacks, but would get by starting again */
+    const char *lacked_setting; /* the first one that it names and its target lacks, or NULL */
     struct scenario_check *checks;
     size_t checks_count;
     struct expectation *expectations;

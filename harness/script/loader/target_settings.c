@@ -28,11 +28,12 @@ static void read_pairs(const struct fields *f, struct target_settings *out) {
     qsort(out->items, out->count, sizeof *out->items, order_strings);
 }
 
-static void note_setting(const struct script *s, const char *name) {
+static void note_setting(struct script *s, const char *name) {
     const struct script_options *o = s->load.options;
     const struct target *t = o->given_target;
-    if (o->lacked_setting && !*o->lacked_setting && t && !t->routed && !target_has_setting(t, name))
-        *o->lacked_setting = xstrdup(name);
+    if (s->scenario.lacked_setting || !t || t->routed || target_has_setting(t, name)) return;
+    s->scenario.lacked_setting = script_keep(s, name);
+    if (o->lacked_setting) *o->lacked_setting = xstrdup(name);
 }
 
 /* Sets scenario.target. Returns -1 and sets e if the target refuses a setting. */
@@ -248,7 +249,7 @@ static int list_messages(lua_State *L) {
 /* foresee(settings): while the scenario is loaded, says that nodes will get these settings ("NAME=VALUE:NAME=VALUE").
  * An image that they name is then fetched before the run, and a suite knows whether the target has them. */
 static int core_foresee(lua_State *L) {
-    const struct script *s = script_of(L);
+    struct script *s = script_of(L);
     const struct target *t = s->loaded ? NULL : s->load.options->given_target;
     if (!t) return 0;
 

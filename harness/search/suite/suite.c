@@ -131,12 +131,13 @@ static char *unmet_need(const struct test *t, struct script *script) {
 
 /* Returns a setting that the scenario needs and the target lacks, as unmet_need does. If the scenario does not even
  * load without it, that is its own error, unless the command line has chosen the target. */
-static char *unmet_setting(const struct suite *s, const struct test *t) {
+static char *unmet_setting(const struct suite *s, const struct test *t, struct script *script) {
     if (!t->options.target || !target_get(t->options.target, &(struct error){""})) return NULL;
     if (t->error && !s->batch.request.options.target) return NULL;
-    char *name = run_lacked_setting(&t->options);
+    char *of_failed_load = script ? NULL : run_lacked_setting(&t->options);
+    const char *name = script ? script_scenario(script)->lacked_setting : of_failed_load;
     char *need = name ? xformat("a target with the setting `%s`", name) : NULL;
-    free(name);
+    free(of_failed_load);
     return need;
 }
 
@@ -208,7 +209,7 @@ static void add_file(struct suite *s, const char *file, bool is_named, struct bu
         free(need);
         need = NULL;
     }
-    if (!need && !is_named) need = unmet_setting(s, t);
+    if (!need && !is_named) need = unmet_setting(s, t, script);
     if (!need && !is_named) need = unmet_size(t);
     if (need) {
         leave_out(s, s->tests[--s->count], need);
