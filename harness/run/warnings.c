@@ -92,20 +92,23 @@ static void warn_of_byzantine_nodes(const struct runner *r, struct run_result *o
     texts_free();
 }
 
+static uint64_t promised_failover_ns(const struct runner *r, uint32_t nodes) {
+    if (quorums_indispensable(&r->world->quorums, first_nodes(nodes))) return 0;
+    return r->target->failover_ns ? r->target->failover_ns
+                                  : shape_assumed_failover_ns(&r->declared.shape, r->target->file);
+}
+
 /* A run's check has the details, but a hunt or a suite shows only this. */
 static void warn_of_assumed_failover(const struct runner *r, struct run_result *out) {
     const struct scenario *s = r->scenario;
-    uint64_t assumed_ns = shape_assumed_failover_ns(&r->declared.shape, r->target->file);
     bool is_used = false;
     for (size_t i = 0; i < s->checks_count; i++)
         is_used |= s->checks[i].kind == CHECK_SERVICE && service_rests_on_assumed_failover(&s->checks[i].service);
-    if (quorums_indispensable(&r->world->quorums, first_nodes(out->nodes))) return;
-    out->failover_ns = assumed_ns ? assumed_ns : r->target->failover_ns;
-    if (!assumed_ns || !is_used) return;
+    if (!is_used || !out->failover_ns || r->target->failover_ns) return;
     run_result_warn(out, text_printf("the target file has no `failover`, so harrow allows %g s for one. `harrow target "
                                      "check` measures it, and prints the line to add. If n1 is a primary that nothing "
                                      "replaces, add `required = { 1 }` to the `shape` instead",
-                                     ns_to_seconds(assumed_ns)));
+                                     ns_to_seconds(out->failover_ns)));
     texts_free();
 }
 
@@ -123,6 +126,7 @@ void run_collect_warnings(const struct runner *r, const struct attempt *a, struc
         run_result_warn(out, third_party_warning(r->target->file, i));
     run_result_warn(out, run_steps_note(r->options));
     warn_of_weak_test(r, out);
+    out->failover_ns = promised_failover_ns(r, out->nodes);
     warn_of_assumed_failover(r, out);
     warn_of_byzantine_nodes(r, out);
     warn_of_images(r->target, out);

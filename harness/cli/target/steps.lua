@@ -34,8 +34,13 @@ end
 
 -- It never reads, because not every system promises that its writes survive a failover.
 local function writes()
-  if not supports "write" then return basic { read = 1 } end
-  return generator { clients = 3, gen.rate(10, function() return { f = "write", key = "k", value = random(1000) } end) }
+  local f = supports "write" and "write" or supports "enqueue" and "enqueue" or supports "send" and "send"
+  if not f then return basic { read = 1 } end
+  local count = 0
+  return generator { clients = 3, gen.rate(10, function()
+    count = count + 1
+    return { f = f, key = "k", value = f == "send" and { { "send", "k", count } } or count }
+  end) }
 end
 
 local workloads = {
@@ -141,8 +146,9 @@ elseif step == "leader" then
   scenario.nemesis, scenario.time = leader_trial(nil, nil, 0)
 elseif step == "failover" then
   -- If the leader is not known, killing each node in turn is sure to hit it.
-  local knows_leader, outage = supports "leader" or supports "status", math.max(2 * failover, 1) + 3
-  local rounds, stop = knows_leader and 1 or scenario.nodes, supports "restarts" and process.kill or process.pause
+  local knows_leader, outage = supports "leader" or supports "status", failover + math.min(failover, 5) + 3
+  local rounds = knows_leader and 1 or tonumber(given "nodes") or scenario.nodes
+  local stop = supports "restarts" and process.kill or process.pause
   scenario.time, scenario.client, scenario.extra_reads = rounds * (outage + 5), { timeout = 1 }, false
   scenario.checks = { majority_serves { optional = true }, knows_leader and new_leader { optional = true } or nil }
   scenario.nemesis = function(cluster)

@@ -323,6 +323,10 @@ static void report_shape(struct trial *t) {
 static void try_failover(struct trial *t) {
     if (has_stopped(t) || !t->result.failover_ns || t->target->services.count) return;
     if (!target_supports(t->target, "failover")) return;
+    if (!is_readable(t->target) && !is_broker(t->target, &brokers[0]) && !is_broker(t->target, &brokers[1])) {
+        report(t, &failover, SKIPPED, "harrow knows none of the target's operations");
+        return;
+    }
     snprintf(t->failover, sizeof t->failover, "%g", ns_to_seconds(t->result.failover_ns));
     t->sets[t->options.sets_count++] = (struct script_set){"failover", t->failover};
     bool has_verdict = run_step(t, failover.name);

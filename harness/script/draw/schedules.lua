@@ -96,8 +96,8 @@ local function nemesis_count(d, run, faults)
   if run.theme.elections then return pick(0, 0, 0, 1) end
   if run.times.faults_end then return run.offer.byzantine and pick(1, 2, 3) or pick(0, 1, 2) end
   if run.load.single_fault then return 1 end
-  -- An operation of several steps needs some time between the faults, or none of its kind succeeds.
   if run.size.dense and run.times.is_early then return pick(1, 1, 2) end -- with more, a cluster hardly ever forms
+  -- An operation of several steps needs some time between the faults, or none of its kind succeeds.
   if run.size.dense then return run.workload.simple and pick(1, 2, 2, 3, 3) or pick(1, 1, 1, 2) end
   return d.bundled_process and pick(1, 1, 2) or pick(1, 2, 2, 3, 3, 4)
 end

@@ -25,6 +25,8 @@ if [ "${1:-}" = measured ]; then
     check_toy 't.shape.required = { 1 }' --set nodes=3
     expect_said "its last line keeps the number of nodes" 0 'harrow hunt --target store.lua --set nodes=3$'
     expect "a fixed primary has no such step" [ "$(grep -c '^[a-z]* *failover' out.txt)" = 0 ]
+    check_toy 't.operations = { store = t.operations.write }'
+    expect_said "a target without known operations skips the step aloud" 0 '^skipped +failover '
     check_toy 't.shape.required = { "n1" }'
     expect_said "a wrong shape is no fault of a node" 1 'write the number of a node' '^Correct what the message names'
     finish
