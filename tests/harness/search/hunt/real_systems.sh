@@ -91,7 +91,7 @@ expect_status "and its stored facts say the same" 1
 try locked s.lua
 expect_says "one that never answers anyway is not blamed" "$status $(json .why)" '^2 target: .*set up wrongly'
 try broken s.lua --set wait_for_ready=false --out broken
-expect_said "a cluster that cannot start anyway has no verdict" 254 'n1 still does not answer requests'
+expect_said "a cluster that cannot start anyway has no verdict" 254 'n1 is still not ready'
 run runs --out broken --json
 expect_same "nor has its stored run" failed "$(json '[.. | .state? | strings] | join(" ")')"
 
@@ -118,7 +118,7 @@ expect_none "short runs do not wait for a leader that the file cannot name" \
 expect_refused "another size is refused" 'can have 3 or 5 nodes, not 4; try --set nodes=3' \
     run quiet.lua --target ./clockwork.lua --set nodes=4
 
-sed 's/, write = .* end },/ },/; s/sizes = { 3, 5 }/sizes = { 5 }/' clockwork.lua >reader.lua
+sed 's/, write = .* end },/ },/; s/sizes = { 3, 5 }/sizes = { 5 }/; s/ failover = 5,//' clockwork.lua >reader.lua
 run target check reader.lua --world sim --json
 expect_same "target check skips what the file lacks" "0 skipped ok ok ok" \
     "$status $(json '[.steps[] | select(.step | test("restart|repeats|leader|rules")).outcome] | join(" ")')"

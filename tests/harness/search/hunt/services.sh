@@ -30,7 +30,7 @@ refused 'have no rate' --set rate=3
 refused 'a time of at least' --set outlast=20 --set time=10
 
 sed -i '/app =/s/count = 3/count = 1/' mixed.lua
-draws 13
+draws 13 --set classic=none
 expect_same "without a standby, most seeds have only short faults" "$(grep -c 'time = 20,' drawn.lua)" 10
 expect "and dependencies crash, too" grep -Eq '"(db|etcd)".* fault = process.(kill|restart)' drawn.lua
 
