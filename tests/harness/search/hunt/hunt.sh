@@ -26,10 +26,10 @@ if [ "${1:-}" = draws ]; then
     drawn=$(for seed in $(seq 10); do "$harrow" draw --target postgres --seed "$seed" --set faults=destroy; done)
     expect "a target without failover loses only followers for good" \
         [ "$(grep -o 'destroy(.[a-z]*' <<<"$drawn" | sort -u)" = 'destroy("follower' ]
-    draw() { "$harrow" draw --seed "$seed" --set classic=none; }
-    for seed in $(seq 100); do draw; done >all.lua
+    draw() { "$harrow" draw --seed "$1" --set classic=none; }
+    for seed in $(seq 100); do draw "$seed"; done >all.lua
     for part in 'time = [46][0-9],' 'log_entries = 256' 'clients = "only"' majority_serves; do
-        until grep -q "$part" all.lua || [ $((seed += 1)) -gt 500 ]; do draw >>all.lua; done
+        until grep -q "$part" all.lua || [ $((seed += 1)) -gt 500 ]; do draw "$seed" >>all.lua; done
         expect "some of the first seeds draw $part" grep -q "$part" all.lua
     done
     # shellcheck disable=SC2016
