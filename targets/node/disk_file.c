@@ -13,7 +13,7 @@
 
 #define LOCK_NAME "lock"
 #define ROOM_NAME "room"
-#define MEMBER_DRAFT_NAME "." DISK_MEMBER_NAME
+#define DRAFT_NAME ".draft"
 
 struct disk_file_slot {
     int fd; /* -1: the slot is free */
@@ -287,19 +287,24 @@ static int lock_out_earlier_releases(struct disk_file *d) {
     return 0;
 }
 
-int disk_file_save_member(struct disk_file *d, struct bytes content) {
-    int fd = openat(d->folder, MEMBER_DRAFT_NAME, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+int disk_file_save(struct disk_file *d, const char *name, struct bytes content) {
+    int fd = openat(d->folder, DRAFT_NAME, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
     if (fd < 0) return -errno;
     errno = ENOSPC; /* for a short write */
     bool saved = write(fd, content.data, content.size) == (ssize_t)content.size && fsync(fd) == 0 &&
-                 renameat(d->folder, MEMBER_DRAFT_NAME, d->folder, DISK_MEMBER_NAME) == 0 && fsync(d->folder) == 0;
-    int error = saved ? lock_out_earlier_releases(d) : -errno;
+                 renameat(d->folder, DRAFT_NAME, d->folder, name) == 0 && fsync(d->folder) == 0;
+    int error = saved ? 0 : -errno;
     close(fd);
     return error;
 }
 
-int disk_file_load_member(const struct disk_file *d, void *out, size_t size) {
-    int fd = openat(d->folder, DISK_MEMBER_NAME, O_RDONLY | O_CLOEXEC);
+int disk_file_save_member(struct disk_file *d, struct bytes content) {
+    int error = disk_file_save(d, DISK_MEMBER_NAME, content);
+    return error ? error : lock_out_earlier_releases(d);
+}
+
+int disk_file_load(const struct disk_file *d, const char *name, void *out, size_t size) {
+    int fd = openat(d->folder, name, O_RDONLY | O_CLOEXEC);
     if (fd < 0) return -errno;
     ssize_t got = read(fd, out, size);
     int result = got < 0 ? -errno : (int)got;

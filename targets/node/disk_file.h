@@ -36,7 +36,9 @@ bool disk_file_has_room(const struct disk_file *d, uint64_t bytes); /* reserves 
 /* A planted bug: creates the folder so that disk_file_open takes its name for durable. */
 void disk_file_plant_unsynced_folder(const char *path);
 
-/* Replaces the file DISK_MEMBER_NAME atomically and durably. From then on, earlier releases refuse the folder. Returns
- * 0 or a negative errno. */
+/* Replaces a small file beside the log, atomically and durably. Returns 0 or a negative errno. */
+int disk_file_save(struct disk_file *d, const char *name, struct bytes content);
+/* The same for DISK_MEMBER_NAME. From then on, releases with a fixed membership refuse the folder. */
 int disk_file_save_member(struct disk_file *d, struct bytes content);
-int disk_file_load_member(const struct disk_file *d, void *out, size_t size); /* its size, or a negative errno */
+/* Returns the size of the file, or a negative errno. */
+int disk_file_load(const struct disk_file *d, const char *name, void *out, size_t size);

@@ -15,7 +15,7 @@ local HEADER = 16
 local PAYLOAD_MAX = 2 * 1024 * 1024
 local NODE_NONE = 255
 
-local types = { "HELLO", "MESSAGE", "REQUEST", "REPLY", "STATUS", "ASK", "TRANSFER", "MEMBERS", "CHANGE" }
+local types = { "HELLO", "MESSAGE", "REQUEST", "REPLY", "STATUS", "ASK", "TRANSFER", "MEMBERS", "CHANGE", "IDENTITY" }
 local entry_kinds = { [0] = "command", "noop", "configuration" }
 local statuses = { [0] = "ok", "not leader", "busy", "unknown", "refused", "given up" }
 local roles = { [0] = "follower", "candidate", "leader", "peer" }
@@ -432,6 +432,14 @@ local payloads = {
   [9] = function(c)
     c:u64(f.token)
     return member_sets(c, { "voters", "learners", "remove" })
+  end,
+  [10] = function(c)
+    c:u64(f.cluster)
+    c:bytes() -- the name of the cluster
+    local protocol = c:bytes()
+    local from = c:node(f.from)
+    c:take(c:left()) -- the founders, the ids of their directories, and some options
+    return from .. (protocol and ", " .. protocol:string() or "")
   end,
 }
 

@@ -10,10 +10,11 @@
 
 #include "base/clock.h"
 #include "targets/node/node_internal.h"
+#include "targets/node/stored_log.h"
 
 enum { STATUS_EVERY_MS = 20, STOP_WITHIN_MS = 300, ROOM_EVERY_MS = 500, RESTART_EVERY_MS = 100 };
 #define ROOM_BYTES (UINT64_C(4) << 20) /* The free space that a full disk needs before the node uses it again. */
-enum { ENTRY_FRAME_BYTES = 128, LOG_ENTRIES = 4 * REPLICA_SNAPSHOT_ENTRIES_MAX };
+enum { LOG_ENTRIES = 4 * REPLICA_SNAPSHOT_ENTRIES_MAX };
 
 uint64_t node_cluster_id(const char *name) {
     return hash_bytes(bytes_str(name), 0) | 1;
@@ -137,7 +138,7 @@ static void on_restart_timer(uv_timer_t *timer) {
     if (start_replica(n, &e)) {
         set_reason(n, e.text);
         if (!lacks_room(n)) {
-            identity_advise_replacement(n, &e);
+            advise_replacement(n, &e);
             node_give_up(n, NODE_REFUSED, e.text);
         } else if (!n->disk_full) {
             wait_for_room(n);
@@ -412,7 +413,7 @@ static int open_all(struct node *n, struct error *e) {
     if (peers_open(n, e) || clients_open(n, e) || node_http_open(n, e)) return -1;
     warn_of_options(n);
     if (start_replica(n, e)) {
-        if (!lacks_room(n)) return identity_advise_replacement(n, e);
+        if (!lacks_room(n)) return advise_replacement(n, e);
         set_reason(n, e->text);
         wait_for_room(n);
     }
@@ -422,7 +423,8 @@ static int open_all(struct node *n, struct error *e) {
 
 int node_run(const struct node_options *o, struct error *e) {
     struct node *n = xcalloc(1, sizeof *n);
-    n->o = o;
+    n->options = *o;
+    n->o = &n->options;
     n->error = e;
     n->cluster_id = node_cluster_id(o->cluster);
     n->config = replica_config(o);

@@ -159,13 +159,32 @@ static const char *check_greeting(const struct client *c, uint64_t cluster, uint
     return NULL;
 }
 
-static void accept_peer(struct client *c, uint8_t place, struct member_id id) {
+/* Returns false if it has refused the connection. */
+static bool accept_peer(struct client *c, uint8_t place, struct member_id id) {
     struct peer_link *p = peers_link(c->node, place, id);
+    if (!c->is_introduced && (p->is_introduced || c->node->differs_from >> place & 1)) {
+        peers_disconnect(p); /* The peer may have been downgraded, so ask it again. */
+        refuse_hello(c, "HELLO without an identity, unlike the node at that peer's address");
+        return false;
+    }
     if (p->in) node_client_close(p->in); /* A peer has one connection, so the old one is dead. */
     p->in = c;
     c->peer = p;
     c->greeted = true;
     if (!p->out) p->next_try_ns = 0; /* the peer is back; connect at the next tick */
+    peers_meet(p);
+    return true;
+}
+
+static void on_identity(struct client *c, struct bytes payload) {
+    struct identity own = introduction_of(c->node), other;
+    struct error why;
+    if (!identity_decode(payload, &other) || identity_compare(&own, &other, other.place, &why) != IDENTITY_MATCHES) {
+        refuse_hello(c, "an identity that does not match this node's");
+        return;
+    }
+    c->is_introduced = true;
+    c->directory = identity_own_directory(&other);
 }
 
 static void on_hello(struct client *c, struct bytes payload) {
@@ -174,6 +193,11 @@ static void on_hello(struct client *c, struct bytes payload) {
     uint64_t cluster = read_u64(&r);
     uint8_t from = read_u8(&r), to = read_u8(&r);
     bool is_visitor = from == WIRE_CLIENT && payload.size == WIRE_VISITOR_HELLO_BYTES;
+    if (is_visitor && c->from_peers && payload.data[r.offset] == WIRE_VISITOR_IS_NODE) {
+        c->has_asked = true;
+        introduction_send(n, c->channel);
+        return;
+    }
     if (is_visitor && c->from_peers && n->clients_count - n->callers_count < n->clients_limit) {
         c->from_peers = false;
         n->callers_count--;
@@ -215,12 +239,13 @@ static void on_members(struct client *c, struct bytes payload) {
     }
     /* A founder may know itself only as 0.0.0.0, so the address in a configuration is the better one. */
     bool is_listed = m.index && members_include(&m.members, m.from, m.id.incarnation);
-    if (!c->peer) accept_peer(c, m.from, is_listed ? m.members.id[m.from] : m.id);
+    if (!c->peer && !accept_peer(c, m.from, is_listed ? m.members.id[m.from] : m.id)) return;
     if (m.committed) members_learn(n, &m.members, m.index);
 }
 
 static void on_message(struct client *c, struct bytes payload) {
     struct node *n = c->node;
+    if (!peers_is_recorded(c->peer, c->directory)) return;
     n->speaker = c->peer;
     n->speaker->heard_ns = node_now(n);
     recorder_input(n->recorder, (struct record){RECORD_MESSAGE, .now_ns = n->now_ns, .node = c->peer->place,
@@ -233,6 +258,8 @@ static void on_frame(void *ctx, struct channel *channel, enum wire_type type, st
     struct node *n = c->node;
     if (type == WIRE_HELLO && !c->greeted) {
         on_hello(c, payload);
+    } else if (type == WIRE_IDENTITY && c->from_peers && !c->greeted) {
+        on_identity(c, payload);
     } else if (type == WIRE_MEMBERS && c->from_peers) {
         on_members(c, payload);
     } else if (!c->greeted) {
@@ -280,7 +307,7 @@ static void on_close(void *ctx, struct channel *channel, const char *why, bool s
     struct client *c = ctx;
     struct node *n = c->node;
     bool control = c->control;
-    if (!c->greeted) node_log_stranger(n, LOG_INFO, "connection_refused", json_pack("{s:s}", "reason", why));
+    if (!c->greeted && !c->has_asked) node_log_stranger(n, LOG_INFO, "connection_refused", json_pack("{s:s}", "reason", why));
     if (c->greeted && channel_got_bad_frame(channel)) report_bad_frame(c, why);
     forget_client(c);
     if (control) node_stop(n);

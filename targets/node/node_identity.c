@@ -1,138 +1,170 @@
-/* The file `member` in the data folder says which node the folder belongs to, and holds the last committed members that
- * the node knows. It is one MEMBERS frame. A founder has no such file until the first change of the members, so that
- * earlier releases can use its folder until then. */
+/* Decides at the start whether this node may use its data directory, and keeps the directory's file `identity`.
+ *
+ * The file is one IDENTITY frame. Earlier releases ignore it, so a node can still be downgraded. A directory without
+ * the file is new, of an earlier release, or a backup from which a new cluster is formed. It gets its identity from the
+ * options, once nothing speaks against them: neither its log, nor the peers. */
 #include <errno.h>
 #include <stdio.h>
 #include <sys/random.h>
 
 #include "targets/node/node_internal.h"
+#include "targets/node/stored_log.h"
+#include "targets/wal/wal.h"
 
-int identity_save(struct node *n, struct error *e) {
+static int save(struct node *n, const struct identity *id, struct error *e) {
     struct buffer frame = {0};
-    uint8_t payload[WIRE_MEMBERS_BYTES_MAX];
-    wire_append(&frame, WIRE_MEMBERS, &(struct bytes){payload, wire_members_encode(&n->known, payload)}, 1);
-    int error = disk_file_save_member(&n->disk, bytes_of(frame.data, frame.size));
+    uint8_t payload[IDENTITY_BYTES_MAX];
+    wire_append(&frame, WIRE_IDENTITY, &(struct bytes){payload, identity_encode(id, payload)}, 1);
+    int error = disk_file_save(&n->disk, NODE_IDENTITY_NAME, bytes_of(frame.data, frame.size));
     buffer_free(&frame);
-    if (error) return error_set(e, "data directory %s: file %s: %s", n->o->data, DISK_MEMBER_NAME, strerror(-error));
-    n->changed = true;
+    if (error) return error_set(e, "data directory %s: file %s: %s", n->o->data, NODE_IDENTITY_NAME, strerror(-error));
+    n->identity = *id;
     return 0;
 }
 
-static struct member_id identity_from_options(const struct node_options *o, uint8_t place) {
-    return (struct member_id){.host = o->peers[place].sin_addr.s_addr,
-                              .peer_port = ntohs(o->peers[place].sin_port),
-                              .client_port = ntohs(o->clients[place].sin_port)};
-}
-
-static int create(struct node *n, struct error *e) {
-    uint32_t *incarnation = &n->known.id.incarnation;
-    if (!n->o->incarnation && n->disk.base.ops->list(&n->disk.base, NULL, 0) != 0)
-        return error_set(
-            e,
-            "data directory %s is not empty; start a node that founded the cluster with --peers as before, "
-            "or give a new node an empty directory",
-            n->o->data);
-    for (*incarnation = n->o->incarnation; *incarnation == 0;)
-        if (getrandom(incarnation, sizeof *incarnation, 0) < 0) return error_set(e, "getrandom: %s", strerror(errno));
-    return identity_save(n, e);
-}
-
-static int adopt(struct node *n, const struct wire_members *saved, struct error *e) {
-    const struct wire_members *own = &n->known;
-    const char *data = n->o->data, *advice = "start the node as before, or give a new node an empty directory";
-    struct sockaddr_in peer = member_peer_address(&saved->id);
-    struct member_id id = own->id;
-    char at[ADDRESS_TEXT_MAX];
-    id.incarnation = saved->id.incarnation;
-    if (saved->from != own->from)
-        return error_set(e, "data directory %s belongs to the node with --id %u; %s", data, saved->from + 1u, advice);
-    if (saved->cluster != own->cluster || strcmp(saved->protocol, own->protocol) != 0)
-        return error_set(e, "data directory %s belongs to a cluster with another --cluster or --protocol; %s", data,
-                         advice);
-    if (!id.incarnation && !n->o->nodes)
-        return error_set(e, "data directory %s belongs to a node that founded the cluster, with --peers; %s", data,
-                         advice);
-    if (id.incarnation && memcmp(&id, &saved->id, sizeof id) != 0)
-        return error_set(e, "data directory %s belongs to the node that listens on %s, and on port %u for clients; %s",
-                         data, address_text(&peer, at), saved->id.client_port, advice);
-    n->known = *saved;
-    n->known.id = id;
-    n->changed = true;
-    return n->disk.has_member ? 0 : identity_save(n, e); /* The node died while it saved the file. */
-}
-
-int identity_open(struct node *n, struct error *e) {
-    const struct node_options *o = n->o;
-    struct wire_members saved;
-    uint8_t frame[WIRE_HEADER_BYTES + WIRE_MEMBERS_BYTES_MAX];
+/* Returns 1 if there is such a file, and 0 if there is none. */
+static int load(struct node *n, struct identity *id, struct error *e) {
+    uint8_t frame[NODE_IDENTITY_BYTES_MAX];
     enum wire_type type;
     struct bytes payload;
-    n->known = (struct wire_members){.cluster = n->cluster_id,
-                                     .from = o->self,
-                                     .id = identity_from_options(o, o->self),
-                                     .has_joined = o->nodes > 0,
-                                     .committed = true,
-                                     .members.voters = mask_of_first(o->nodes)};
-    snprintf(n->known.protocol, sizeof n->known.protocol, "%s", n->variant);
-    for (uint8_t place = 0; place < o->nodes; place++) n->known.members.id[place] = identity_from_options(o, place);
-    n->config.founders = n->known.members;
-    int size = disk_file_load_member(&n->disk, frame, sizeof frame);
-    if (size == -ENOENT && o->nodes && !n->disk.has_member) return 0;
-    if (size == -ENOENT && (o->incarnation || !n->disk.has_member)) {
-        if (create(n, e)) return -1;
-    } else if (size <= 0 || wire_parse(bytes_of(frame, (size_t)size), &type, &payload, NULL) != size ||
-               !wire_members_decode(payload, &saved)) {
-        error_set(e, "data directory %s: file %s: %s", o->data, DISK_MEMBER_NAME,
-                  size < 0 ? strerror(-size) : "it is damaged");
-        return identity_advise_replacement(n, e);
-    } else if (adopt(n, &saved, e)) {
-        return -1;
+    int size = disk_file_load(&n->disk, NODE_IDENTITY_NAME, frame, sizeof frame);
+    if (size == -ENOENT) return 0;
+    if (size > 0 && wire_parse(bytes_of(frame, (size_t)size), &type, &payload, NULL) == size &&
+        identity_decode(payload, id))
+        return 1;
+    error_set(e, "data directory %s: file %s: %s", n->o->data, NODE_IDENTITY_NAME,
+              size < 0 ? strerror(-size) : "it is damaged");
+    return advise_replacement(n, e);
+}
+
+static struct identity identity_of_options(const struct node *n) {
+    const struct node_options *o = n->o;
+    struct identity id = {.cluster = n->cluster_id,
+                          .place = o->self,
+                          .incarnation = n->config.incarnation,
+                          .founders = n->config.founders,
+                          .message_bytes = o->message_bytes,
+                          .snapshot_entries = n->config.snapshot_entries,
+                          .election_timeout_ns = o->election_timeout_ns};
+    snprintf(id.cluster_name, sizeof id.cluster_name, "%.*s", utf8_prefix(o->cluster, sizeof id.cluster_name - 1),
+             o->cluster);
+    make_printable(id.cluster_name);
+    snprintf(id.protocol, sizeof id.protocol, "%s", n->variant);
+    return id;
+}
+
+static int refuse_founders(const struct node *n, const struct members *founders, struct error *e) {
+    char list[MEMBERS_MAX * ADDRESS_TEXT_MAX] = "", at[ADDRESS_TEXT_MAX];
+    const struct node_options *o = n->o;
+    EACH_PLACE(place, founders->voters) {
+        struct sockaddr_in address = member_peer_address(&founders->id[place]);
+        string_append(list, sizeof list, "%s%s", place ? "," : "", address_text(&address, at));
     }
-    n->config.incarnation = n->known.id.incarnation;
-    if (n->config.incarnation) n->config.founders = (struct members){0};
+    return error_set(e,
+                     "data directory %s belongs to a cluster that was founded with --peers %s; the addresses may "
+                     "change, but not their number; start the node as before%s",
+                     o->data, list,
+                     !o->protocol->change ? ""
+                     : o->nodes > mask_count(founders->voters)
+                         ? ", and add a node with `harrow node --listen HOST:PORT --join HOST:PORT`"
+                         : ", and remove a node with `harrow kv member remove`");
+}
+
+/* Once the members have changed, an operator may well bring --peers up to date. The log begins with the founders all
+ * the same, so the recorded ones count. */
+static void keep_founders(struct node *n, const struct members *founders) {
+    struct node_options *o = &n->options;
+    EACH_PLACE(place, founders->voters & ~mask_of_first(o->nodes)) {
+        o->peers[place] = member_peer_address(&founders->id[place]);
+        o->clients[place] = member_client_address(&founders->id[place]);
+    }
+    o->nodes = (uint8_t)mask_count(founders->voters);
+    n->identity.founders = n->config.founders = founders_of_options(o);
+}
+
+static int adopt(struct node *n, const struct identity *saved, struct error *e) {
+    const struct identity *own = &n->identity;
+    const char *data = n->o->data, *advice = "start the node with that, or correct --data";
+    if (saved->cluster != own->cluster)
+        return error_set(e, "data directory %s belongs to --cluster %s, not to %s; %s", data, saved->cluster_name,
+                         own->cluster_name, advice);
+    if (strcmp(saved->protocol, own->protocol) != 0)
+        return error_set(e, "data directory %s was written with --protocol %s, not with %s; %s", data, saved->protocol,
+                         own->protocol, advice);
+    if (saved->place != own->place)
+        return error_set(e,
+                         "data directory %s belongs to the node with --id %u; %s; to form a new cluster from copies of "
+                         "one backup, see `harrow help store-restore`",
+                         data, saved->place + 1u, advice);
+    if (saved->incarnation && saved->incarnation != own->incarnation) {
+        error_set(e, "data directory %s belongs to a node that joined, but lacks that node's file %s", data,
+                  DISK_MEMBER_NAME);
+        return advise_replacement(n, e);
+    }
+    if (saved->incarnation != own->incarnation)
+        return error_set(e,
+                         "data directory %s belongs to a node that founded the cluster, with --peers; start the node "
+                         "as before, or give a new node an empty directory",
+                         data);
+    if (saved->founders.voters != own->founders.voters) {
+        if (!n->known.index) return refuse_founders(n, &saved->founders, e);
+        keep_founders(n, &saved->founders);
+    }
+    n->identity.founders = saved->founders;
+    memcpy(n->identity.directories, saved->directories, sizeof saved->directories);
     return 0;
 }
 
-/* Lists a few of the other members, so that the advice fits into an error. */
-static void list_others(const struct node *n, struct buffer *out) {
-    const struct members *m = &n->known.members;
-    char at[ADDRESS_TEXT_MAX];
-    uint32_t count = 0;
-    EACH_PLACE(place, m->voters & ~(1u << n->o->self)) {
-        struct sockaddr_in address = member_client_address(&m->id[place]);
-        if (count < 2) buffer_printf(out, "%s%s", count++ ? "," : "", address_text(&address, at));
-    }
-    if (!count && n->o->join_count) buffer_printf(out, "%s", address_text(&n->o->join[0], at));
+static int draw_directory_id(struct node *n, struct error *e) {
+    uint64_t *id = &n->identity.directories[n->o->self];
+    while (!n->config.incarnation && !*id)
+        if (getrandom(id, sizeof *id, 0) < 0) return error_set(e, "getrandom: %s", strerror(errno));
+    return 0;
 }
 
-static void print_quoted(struct buffer *out, const char *text) {
-    buffer_printf(out, "'");
-    for (; *text; text++) buffer_printf(out, *text == '\'' ? "'\\''" : "%c", *text);
-    buffer_printf(out, "'");
+/*| @term store-restore [targets/store]
+ *| How to form a new cluster of the bundled store from a backup.
+ *|
+ *| A backup is a copy of the data directory of a founder, made while that node was stopped. To restore it:
+ *|
+ *| 1. Stop all nodes.
+ *| 2. Give every node a copy of the backup, and delete the file `identity` in each copy.
+ *| 3. Start the nodes with their usual options.
+ *|
+ *| The nodes are then a new cluster, and refuse those of the old one. Writes after the backup are lost. This needs a
+ *| protocol with a leader and a log on disk, and a backup from before the first membership change.
+ *|
+ *| Never restore only some of the nodes. They would have forgotten their votes, and the entries that they have
+ *| acknowledged. */
+int identity_open(struct node *n, struct error *e) {
+    struct identity saved;
+    struct error why;
+    bool has_log;
+    int is_saved = incarnation_load(n, e) ? -1 : load(n, &saved, e);
+    if (is_saved < 0) return -1;
+    if (n->o->incarnation && !n->changed) is_saved = false; /* a test lets a node join with the disk of another one */
+
+    n->identity = identity_of_options(n);
+    if (is_saved ? adopt(n, &saved, e) : draw_directory_id(n, e)) return -1;
+    if (stored_log_check(&n->disk.base, n->o->protocol, &n->config, &has_log, &why))
+        return error_set(e, "data directory %s %s", n->o->data, why.text);
+    if (is_saved && !has_log) {
+        error_set(e, "data directory %s has lost its log, so this node has forgotten its votes; leave it down",
+                  n->o->data);
+        return advise_replacement(n, e);
+    }
+    if (peers_ask_before_start(n, e)) return -1;
+
+    if (incarnation_complete(n, e)) return -1;
+    /* The log comes first, so that an identity without a log proves a loss. */
+    if (!has_log && wal_create(&n->disk.base, &why)) return error_set(e, "data directory %s: %s", n->o->data, why.text);
+    return is_saved ? 0 : save(n, &n->identity, e);
 }
 
-int identity_advise_replacement(const struct node *n, struct error *e) {
-    const struct node_options *o = n->o;
-    const struct sockaddr_in *peer = &o->peers[o->self], *client = &o->clients[o->self];
-    struct buffer others = {0}, advice = {0};
-    char at[ADDRESS_TEXT_MAX];
-    list_others(n, &others);
-    if (!o->protocol->change || !others.size) return -1;
-    buffer_printf(&advice, "; to replace it, run `harrow kv member remove %u --nodes %s` and `harrow node --id %u",
-                  o->self + 1u, (char *)others.data, o->self + 1u);
-    buffer_printf(&advice, " --listen %s", address_text(peer, at));
-    if (ntohs(client->sin_port) != ntohs(peer->sin_port) + 1)
-        buffer_printf(&advice, " --clients %s", address_text(client, at));
-    if (strcmp(n->variant, NODE_PROTOCOL_DEFAULT) != 0) buffer_printf(&advice, " --protocol %s", n->variant);
-    if (strcmp(o->cluster, NODE_CLUSTER_DEFAULT) != 0) {
-        buffer_printf(&advice, " --cluster ");
-        print_quoted(&advice, o->cluster);
-    }
-    buffer_printf(&advice, " --join %s --data EMPTY_DIR`", (char *)others.data);
-    struct error cause = *e;
-    int room = advice.size < sizeof e->text / 2 + 64 ? (int)(sizeof e->text - 1 - advice.size) : (int)sizeof e->text;
-    error_set(e, "%.*s%s", room, cause.text, (char *)advice.data);
-    buffer_free(&others);
-    buffer_free(&advice);
-    return -1;
+void identity_record(struct node *n, uint8_t place, uint64_t directory) {
+    struct identity id = n->identity;
+    struct error e;
+    assert(!id.directories[place]);
+    id.directories[place] = directory;
+    if (save(n, &id, &e)) node_log_stranger(n, LOG_ERROR, "identity_not_saved", json_pack("{s:s}", "reason", e.text));
 }

@@ -6,6 +6,7 @@
 #include "targets/node/channel.h"
 #include "targets/node/disk_file.h"
 #include "targets/node/errand.h"
+#include "targets/node/identity.h"
 #include "targets/node/node.h"
 #include "targets/node/record.h"
 
@@ -39,7 +40,11 @@ struct peer_link {
     uint64_t heard_ns;        /* the time of its last message */
     struct channel *out;
     struct client *in; /* the newest connection that said HELLO as this peer */
-    uint64_t connecting_since_ns, next_try_ns, backoff_ns;
+    uint64_t greeting_due_ns, next_try_ns, backoff_ns;
+    bool is_old;        /* it has just turned out to run an earlier release, so the next connection does not ask */
+    bool is_greeted;    /* `out` has passed the introduction, or needs none */
+    bool is_introduced; /* the node at the other end of `out` has shown an identity */
+    uint64_t directory; /* the id in that identity, if it is a founder's; otherwise 0 */
 };
 
 struct peer {
@@ -71,6 +76,9 @@ struct client { /* an accepted connection from a client or a peer */
     uint32_t unanswered;
     struct peer_link *peer; /* NULL unless it is a peer that has sent its HELLO */
     bool greeted, from_peers, control;
+    bool has_asked;     /* for this node's identity */
+    bool is_introduced; /* it is a node, and has shown a matching identity */
+    uint64_t directory; /* the id in that identity, if it is a founder's; otherwise 0 */
 };
 
 struct request {     /* an unanswered request */
@@ -87,7 +95,8 @@ struct metrics {
 };
 
 struct node {
-    const struct node_options *o;
+    const struct node_options *o; /* points to `options` */
+    struct node_options options;  /* with the recorded number of founders */
     struct error *error;
     uv_loop_t loop;
     struct channel_hub hub;
@@ -106,7 +115,10 @@ struct node {
     struct listener peer_listener, client_listener, http_listener;
     struct http_connection *http[HTTP_CONNECTIONS_MAX]; /* NULL: free */
 
-    struct wire_members known; /* this node's identity, and the newest committed members that it has heard of */
+    struct identity identity;
+    /* Masks of the peers whose identity does not match, and of those of them that have met other nodes. */
+    uint32_t differs_from, overruled_by;
+    struct wire_members known; /* this node's incarnation, and the newest committed members that it has heard of */
     struct used_members used;
     bool changed; /* the cluster has begun to change its members; `known` is saved in the folder */
     bool members_unsent;
@@ -153,6 +165,11 @@ void peers_send(void *node, uint8_t to, uint8_t message_kind, struct bytes messa
 struct peer_link *peers_link(struct node *n, uint8_t place, struct member_id id); /* finds or creates it */
 const struct peer_link *peers_member(const struct node *n, uint8_t place);        /* NULL if there is none */
 uint32_t peers_reachable(const struct node *n); /* the mask of this node and the members that are connected to it */
+/* Records the founder behind this link, if its connections in both directions now show the same directory. */
+void peers_meet(struct peer_link *p);
+/* Whether messages may pass on a connection with this `directory`, which is 0 unless it leads to a founder. */
+bool peers_is_recorded(const struct peer_link *p, uint64_t directory);
+void peers_disconnect(struct peer_link *p); /* closes the outgoing connection */
 void peers_follow_members(struct node *n);
 void peers_send_members(struct node *n);
 void peers_close(struct node *n);
@@ -174,10 +191,32 @@ void node_client_close(struct client *c);
 void control_send_status(struct node *n, const struct wire_status *s);
 
 /* node_identity.c */
-int identity_open(struct node *n, struct error *e); /* sets `known`, and the incarnation and founders of the config */
-int identity_save(struct node *n, struct error *e);
+/* Sets `identity`, `known`, and the incarnation and founders of the config. Writes nothing if it refuses the start. */
+int identity_open(struct node *n, struct error *e);
+void identity_record(struct node *n, uint8_t place, uint64_t directory); /* durably; logs a failure */
+
+/* node_introductions.c */
+int peers_ask_before_start(struct node *n, struct error *e); /* fails if their answers forbid the start */
+struct identity introduction_of(const struct node *n);       /* what it shows to its peers */
+void introduction_ask(struct channel *c);
+void introduction_send(const struct node *n, struct channel *c);
+/* Reads the answer. That of an earlier release has no directories and no options. */
+bool introduction_read(enum wire_type type, struct bytes payload, struct identity *out);
+/* Takes the answer of the peer `place`. Returns 0 if it matches, 1 if that peer must be refused, and -1 if this node
+ * must stop. Sets e in both of these cases. */
+int introduction_judge(struct node *n, uint8_t place, const struct sockaddr_in *at, const struct identity *other,
+                       struct error *e);
+void introduction_forget(struct node *n, uint8_t place); /* that peer no longer answers */
+void introduction_compare_options(struct node *n, const struct identity *other); /* logs warnings */
+
+/* node_incarnation.c */
+struct members founders_of_options(const struct node_options *o);
+/* Sets `known`, and the incarnation and founders of the config. Writes nothing; incarnation_complete does that. */
+int incarnation_load(struct node *n, struct error *e);
+int incarnation_complete(struct node *n, struct error *e);
+int incarnation_save(struct node *n, struct error *e);
 /* Appends the commands that replace this node to the error, if it can be replaced. Returns -1. */
-int identity_advise_replacement(const struct node *n, struct error *e);
+int advise_replacement(const struct node *n, struct error *e);
 
 /* node_members.c */
 void members_open(struct node *n);

@@ -54,7 +54,7 @@ static void log_unsaved(struct node *n, const struct error *e) {
 bool members_begin_changes(struct node *n) {
     struct error e;
     if (n->changed) return true;
-    if (identity_save(n, &e)) {
+    if (incarnation_save(n, &e)) {
         log_unsaved(n, &e);
         return false;
     }
@@ -76,7 +76,7 @@ void members_learn(struct node *n, const struct members *m, uint64_t index) {
     n->known.members = *m;
     n->known.index = index;
     n->known.has_joined |= members_include(m, n->o->self, n->known.id.incarnation);
-    if (identity_save(n, &e)) log_unsaved(n, &e);
+    if (incarnation_save(n, &e)) log_unsaved(n, &e);
     if (n->known.has_joined && !had_joined) node_log(n, LOG_INFO, "joined", NULL);
     if (node_is_out(n) && !was_out) log_removal(n);
     n->members_unsent = true;

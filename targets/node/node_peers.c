@@ -73,50 +73,27 @@ static uint64_t connect_timeout_ns(const struct node *n) {
     return timeout_ns > CONNECT_TIMEOUT_MIN_MS * NS_PER_MS ? timeout_ns : CONNECT_TIMEOUT_MIN_MS * NS_PER_MS;
 }
 
-static void try_later(struct peer_link *p, uint64_t now) {
+void peers_disconnect(struct peer_link *p) {
+    if (p->out) channel_close(p->out);
     p->out = NULL;
+    p->is_greeted = p->is_introduced = false;
+    p->directory = 0;
+}
+
+static void try_later(struct peer_link *p, uint64_t now) {
+    peers_disconnect(p);
     p->backoff_ns = p->backoff_ns ? 2 * p->backoff_ns : BACKOFF_MIN_MS * NS_PER_MS;
     if (p->backoff_ns > BACKOFF_MAX_MS * NS_PER_MS) p->backoff_ns = BACKOFF_MAX_MS * NS_PER_MS;
     p->next_try_ns = now + p->backoff_ns;
 }
 
-static void on_connect(void *ctx, struct channel *c) {
-    struct peer_link *p = ctx;
-    unsigned timeout_ms = (unsigned)(2 * connect_timeout_ns(p->node) / NS_PER_MS), unsent_bytes = KERNEL_UNSENT_BYTES;
-    setsockopt(channel_fd(c), IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof timeout_ms);
-    setsockopt(channel_fd(c), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_bytes, sizeof unsent_bytes);
-    p->connecting_since_ns = p->backoff_ns = 0;
-    node_log_stranger(p->node, LOG_INFO, "peer_connected", json_pack("{s:i}", "peer", p->place + 1));
-}
-
-static void on_close(void *ctx, struct channel *c, const char *why, bool sent_all) {
-    struct peer_link *p = ctx;
-    bool was_connected = p->connecting_since_ns == 0;
-    node_log_stranger(p->node, was_connected ? LOG_WARNING : LOG_DEBUG, "peer_lost",
-                      json_pack("{s:i, s:s}", "peer", p->place + 1, "reason", why));
-    try_later(p, uv_hrtime());
-}
-
-static void on_frame(void *ctx, struct channel *c, enum wire_type type, struct bytes payload) {
-    struct peer_link *p = ctx; /* no frames are expected on an outgoing connection */
-    channel_close(c);
-    try_later(p, uv_hrtime());
-}
-
-static const struct channel_events outgoing = {on_frame, on_connect, on_close};
-
-static void disconnect(struct peer_link *p) {
-    if (p->out) channel_close(p->out);
-    p->out = NULL;
-}
-
 /* No message may follow on a connection that has no room for this frame; see node_members.c. */
 static void send_members(struct peer_link *p) {
-    if (!p->out) return;
+    if (!p->is_greeted) return;
     struct wire_members m = p->node->known;
     m.to = p->place;
     m.to_incarnation = p->id.incarnation;
-    if (!channel_send_members(p->out, WIRE_MEMBERS, &m)) disconnect(p);
+    if (!channel_send_members(p->out, WIRE_MEMBERS, &m)) peers_disconnect(p);
 }
 
 void peers_send_members(struct node *n) {
@@ -124,6 +101,9 @@ void peers_send_members(struct node *n) {
 }
 
 static void greet(struct peer_link *p) {
+    p->is_greeted = true;
+    p->backoff_ns = 0;
+    node_log_stranger(p->node, LOG_INFO, "peer_connected", json_pack("{s:i}", "peer", p->place + 1));
     if (p->node->changed) {
         send_members(p);
         return;
@@ -137,16 +117,88 @@ static void greet(struct peer_link *p) {
     channel_send(p->out, WIRE_HELLO, (struct bytes[]){bytes_of(hello, w.size), bytes_str(p->node->variant)}, 2);
 }
 
-static void connect_to(struct peer_link *p, uint64_t now) {
-    struct node *n = p->node;
-    bool is_founder = !p->id.incarnation && p->place < n->o->nodes; /* --peers may know it by another address */
-    struct sockaddr_in at = is_founder ? n->o->peers[p->place] : member_peer_address(&p->id);
-    p->connecting_since_ns = now;
-    p->out = channel_connect(&n->hub, &at, PEER_QUEUE_BYTES, &outgoing, p, NULL);
-    if (p->out)
-        greet(p); /* queued first, and sent once connected */
+static void on_connect(void *ctx, struct channel *c) {
+    struct peer_link *p = ctx;
+    unsigned timeout_ms = (unsigned)(2 * connect_timeout_ns(p->node) / NS_PER_MS), unsent_bytes = KERNEL_UNSENT_BYTES;
+    setsockopt(channel_fd(c), IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof timeout_ms);
+    setsockopt(channel_fd(c), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_bytes, sizeof unsent_bytes);
+    p->greeting_due_ns = uv_hrtime() + timeout_ms * NS_PER_MS;
+    if (p->is_old)
+        greet(p);
     else
-        try_later(p, now);
+        introduction_ask(c);
+    p->is_old = false;
+}
+
+static void on_close(void *ctx, struct channel *c, const char *why, bool sent_all) {
+    struct peer_link *p = ctx;
+    node_log_stranger(p->node, p->is_greeted ? LOG_WARNING : LOG_DEBUG, "peer_lost",
+                      json_pack("{s:i, s:s}", "peer", p->place + 1, "reason", why));
+    /* Release 0.1.0 hangs up on the question. A proxy may do so, too, so the peer's own greeting must confirm this. */
+    p->is_old = !p->is_greeted && p->in && !p->in->is_introduced;
+    introduction_forget(p->node, p->place);
+    try_later(p, uv_hrtime());
+}
+
+static struct sockaddr_in address_of(const struct peer_link *p) {
+    const struct node_options *o = p->node->o;
+    bool is_founder = !p->id.incarnation && p->place < o->nodes; /* --peers may know it by another address */
+    return is_founder ? o->peers[p->place] : member_peer_address(&p->id);
+}
+
+void peers_meet(struct peer_link *p) {
+    struct node *n = p->node;
+    if (p->directory && p->in && p->in->directory == p->directory && !n->identity.directories[p->place])
+        identity_record(n, p->place, p->directory);
+}
+
+bool peers_is_recorded(const struct peer_link *p, uint64_t directory) {
+    return !directory || directory == p->node->identity.directories[p->place];
+}
+
+static bool matches(struct peer_link *p, const struct identity *other) {
+    struct node *n = p->node;
+    struct sockaddr_in at = address_of(p);
+    struct error e;
+    bool is_logged = n->differs_from >> p->place & 1;
+    int outcome = introduction_judge(n, p->place, &at, other, &e);
+    if (outcome < 0 && !n->stopping)
+        node_give_up(n, NODE_REFUSED, e.text);
+    else if (outcome && !is_logged)
+        node_log_stranger(n, LOG_ERROR, "peer_refused", json_pack("{s:i, s:s}", "peer", p->place + 1, "reason", e.text));
+    if (outcome && p->in) node_client_close(p->in);
+    return outcome == 0;
+}
+
+/* The only frame on an outgoing connection is the answer to its question. */
+static void on_frame(void *ctx, struct channel *c, enum wire_type type, struct bytes payload) {
+    struct peer_link *p = ctx;
+    struct identity other;
+    if (p->is_greeted || !introduction_read(type, payload, &other) || !matches(p, &other)) {
+        try_later(p, uv_hrtime());
+        return;
+    }
+    if (type != WIRE_IDENTITY) {
+        peers_disconnect(p);
+        p->is_old = true;
+        return;
+    }
+
+    if (p->in && !p->in->is_introduced) node_client_close(p->in); /* it is stale, or from another node */
+    p->is_introduced = true;
+    p->directory = identity_own_directory(&other);
+    introduction_compare_options(p->node, &other);
+    introduction_send(p->node, c);
+    greet(p);
+    peers_meet(p);
+}
+
+static void connect_to(struct peer_link *p, uint64_t now) {
+    static const struct channel_events outgoing = {on_frame, on_connect, on_close};
+    struct sockaddr_in at = address_of(p);
+    p->greeting_due_ns = now + connect_timeout_ns(p->node);
+    p->out = channel_connect(&p->node->hub, &at, PEER_QUEUE_BYTES, &outgoing, p, NULL);
+    if (!p->out) try_later(p, now);
 }
 
 static bool is_wanted(const struct peer_link *p, uint64_t now) {
@@ -159,7 +211,7 @@ struct peer_link *peers_link(struct node *n, uint8_t place, struct member_id id)
         if (p->node && p->id.incarnation == id.incarnation) return p;
     struct peer_link *p = &links[links[0].is_member || (!links[1].is_member && links[0].heard_ns > links[1].heard_ns)];
     if (p->in) node_client_close(p->in);
-    disconnect(p);
+    peers_disconnect(p);
     *p = (struct peer_link){.node = n, .place = place, .id = id};
     return p;
 }
@@ -173,7 +225,7 @@ uint32_t peers_reachable(const struct node *n) {
     uint32_t mask = 1u << n->o->self;
     for (uint8_t place = 0; place < NODES_MAX; place++) {
         const struct peer_link *p = peers_member(n, place);
-        if (p && (p->in || (p->out && channel_connected(p->out)))) mask |= 1u << place;
+        if (p && (p->in || p->is_greeted)) mask |= 1u << place;
     }
     return mask;
 }
@@ -196,15 +248,16 @@ void peers_tick(struct node *n) {
     uint64_t now = uv_hrtime();
     EACH_LINK(p, n) {
         if (!is_wanted(p, now)) {
-            disconnect(p);
+            peers_disconnect(p);
             continue;
         }
-        if (p->out && p->connecting_since_ns && now - p->connecting_since_ns > connect_timeout_ns(n)) {
-            channel_close(p->out);
+        if (p->out && !p->is_greeted && now > p->greeting_due_ns) {
+            introduction_forget(n, p->place);
             try_later(p, now);
             p->next_try_ns = now; /* lost rather than refused, so retry at once */
         }
         if (!p->out && now >= p->next_try_ns) connect_to(p, now);
+        peers_meet(p); /* again, if the disk was full */
     }
     listener_resume(&n->peer_listener);
     listener_resume(&n->client_listener);
@@ -236,7 +289,7 @@ void peers_send(void *node, uint8_t to, uint8_t message_kind, struct bytes messa
     n->metrics.messages++;
     n->metrics.message_bytes += message.size;
     /* Messages are not queued while connecting, because they would be stale by then. */
-    if (!p->out || !channel_connected(p->out) || is_congested(p->out, message.size) ||
+    if (!p->is_greeted || !peers_is_recorded(p, p->directory) || is_congested(p->out, message.size) ||
         !channel_send(p->out, WIRE_MESSAGE, &message, 1))
         n->peers[to].dropped++;
 }
@@ -251,5 +304,5 @@ int peers_open(struct node *n, struct error *e) {
 
 void peers_close(struct node *n) {
     listener_close(&n->peer_listener);
-    EACH_LINK(p, n) disconnect(p);
+    EACH_LINK(p, n) peers_disconnect(p);
 }

@@ -9,7 +9,9 @@
  *
  * From the first change of the members on, nodes greet each other with MEMBERS instead, and repeat it when the members
  * change. Clients then get the same payload as a HELLO, since clients of earlier releases ignore that type. A visitor
- * is a client that adds one byte to its HELLO. It may use either port, and always gets the members. */
+ * is a client that adds one byte to its HELLO. It may use either port, and always gets the members.
+ *
+ * Before its greeting, a node exchanges identities with its peer: see node_introductions.c. */
 #pragma once
 
 #include <netinet/in.h>
@@ -33,10 +35,12 @@ enum wire_type {
     WIRE_TRANSFER,  /* u8 to: requests a transfer of leadership (from clients and the control connection) */
     WIRE_MEMBERS,   /* struct wire_members */
     WIRE_CHANGE,    /* u64 token, then a struct member_change. The REPLY may end with a reason, as text. */
+    WIRE_IDENTITY,  /* struct identity */
     WIRE_TYPES,
 };
 #define WIRE_CLIENT UINT8_MAX
 #define WIRE_VISITOR_HELLO_BYTES 11
+#define WIRE_VISITOR_IS_NODE 1 /* in the last of these bytes */
 
 struct wire_status { /* encoded in this order */
     uint8_t node, role, leader;

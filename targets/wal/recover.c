@@ -364,6 +364,8 @@ static int recover(struct recovery *r, struct wal *w, const struct wal_options *
     if (r->out->torn_bytes && w->bugs.refuses_torn_tail)
         return corrupt(r, WAL_SEGMENT_PREFIX, r->segments[r->segments_count - 1].number, r->good_end, "bad batch");
     if (finish_entries(r) || load_snapshot(r)) return -1;
+    r->out->has_files = r->segments_count > 0;
+    if (options->only_reads) return 0;
     if (r->segments_count && repair_newest(r, w)) return -1;
     return remove_strays(r);
 }
@@ -404,6 +406,18 @@ enum wal_status wal_open(struct disk *disk, struct wal_options options, struct w
     free(r.segments);
     *opened = failed ? NULL : w;
     return !failed ? WAL_OK : r.is_corrupt ? WAL_CORRUPT : WAL_IO;
+}
+
+/* A crash can leave the same empty file behind, so recovery expects it. */
+int wal_create(struct disk *disk, struct error *e) {
+    struct recovery r = {.disk = disk, .e = e};
+    const char *name = WAL_FIRST_FILE_NAME;
+    uint32_t file;
+    int error = disk->ops->open(disk, name, true, &file);
+    if (error) return io_error(&r, "open", name, error);
+    error = disk->ops->sync_now(disk, file);
+    disk->ops->close(disk, file);
+    return error ? io_error(&r, "sync", name, error) : 0;
 }
 
 int wal_read_snapshot(struct wal *w, uint32_t age, struct buffer *out, struct error *e) {

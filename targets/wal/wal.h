@@ -20,6 +20,7 @@
 #include "targets/protocols/protocol.h"
 
 #define WAL_META_MAX 64 /* bytes of a meta blob */
+#define WAL_FIRST_FILE_NAME "wal-0000000000000001" /* empty in an empty log */
 
 struct wal;
 
@@ -33,6 +34,7 @@ struct wal_options {
     /* The most snapshots that the caller lets wait for the disk at once; 0: any number. If there have been more, one
      * was durable, and so recovery knows that there was a log. */
     uint32_t pending_snapshots_max;
+    bool only_reads; /* wal_open repairs nothing, and the caller may only close the log */
 };
 
 struct wal_recovered {
@@ -44,6 +46,7 @@ struct wal_recovered {
     /* Contiguous indices, ascending, none below the last keep_from; may start at or below snapshot_index. */
     struct entry *entries;
     size_t entries_count;
+    bool has_files;       /* there is a log on the disk, though it may be empty */
     uint64_t torn_bytes;  /* the size of the torn tail that was removed */
     struct buffer memory; /* owns the bytes of the snapshot and of the entries */
 };
@@ -58,6 +61,8 @@ enum wal_status {
  * frees `out` with wal_recovered_free. The disk must outlive the log. */
 enum wal_status wal_open(struct disk *disk, struct wal_options options, struct wal **w, struct wal_recovered *out,
                          struct error *e);
+/* Durably creates an empty log on a disk without one. Otherwise, its first file appears only with the first write. */
+int wal_create(struct disk *disk, struct error *e);
 /* Reads and checks a snapshot that the recovered one depends on. The one just before it has the age 1. They are read
  * one at a time to save memory. */
 int wal_read_snapshot(struct wal *w, uint32_t age, struct buffer *out, struct error *e);

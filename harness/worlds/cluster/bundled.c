@@ -11,11 +11,14 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "harness/worlds/client/slot.h"
 #include "harness/worlds/settings.h"
 #include "targets/node/catalogue.h"
 #include "targets/node/channel.h"
+#include "targets/node/node.h"
 #include "targets/protocols/protocol.h"
+#include "targets/wal/wal.h"
 
 #define CONTROL_BYTES_MAX (256u << 10)
 #define ARGUMENTS_MAX 48u
@@ -43,7 +46,8 @@ struct bundled_nodes {
         bool status_known, has_served;
         struct members_view view; /* a node of an earlier release sends none */
         bool has_view;
-        uint32_t starts; /* how often the node was started; numbers its recording files */
+        uint32_t starts;   /* how often the node was started; numbers its recording files */
+        uint32_t restores; /* roster.restores at its last start */
     } node[NODES_MAX];
     struct bundled_change *changes; /* those without an answer yet */
     uint64_t change_token;
@@ -202,7 +206,7 @@ static const struct channel_events control_events = {.on_frame = on_control_fram
 static void reset_node(struct cluster *c, uint8_t node) {
     struct bundled_node *n = &nodes_of(c)->node[node];
     if (n->control) channel_close(n->control);
-    *n = (struct bundled_node){c, node, .status.leader = NODE_NONE, .starts = n->starts};
+    *n = (struct bundled_node){c, node, .status.leader = NODE_NONE, .starts = n->starts, .restores = n->restores};
 }
 
 static struct channel *get_or_open_channel(struct bundled_client *c, uint8_t node) {
@@ -320,6 +324,11 @@ static void add_identity(const struct cluster *c, uint8_t node, struct arguments
     add_argument(a, "--peers", (char *)peers.data);
 }
 
+/* With process=true, the node creates its data folder, so that faults test that, too. */
+static const char *data_folder(const struct cluster *c) {
+    return c->target->runs_in_process ? "" : "/data";
+}
+
 static void make_arguments(struct cluster *c, const struct bundled_node *n, struct arguments *a) {
     const struct world_config *w = &c->config;
     const struct third_party_node *places = c->host->layout.nodes;
@@ -328,8 +337,7 @@ static void make_arguments(struct cluster *c, const struct bundled_node *n, stru
     add_argument(a, "--id", xformat("%u", world_identity(&c->world, n->id) + 1u));
     add_identity(c, n->id, a);
     add_argument(a, "--metrics", xformat("%d", WIRE_METRICS_PORT));
-    /* With process=true, the node creates its data folder, so that faults test that, too. */
-    add_argument(a, "--data", xformat("%s%s", places[n->id].folder, c->target->runs_in_process ? "" : "/data"));
+    add_argument(a, "--data", xformat("%s%s", places[n->id].folder, data_folder(c)));
     add_argument(a, "--protocol", xstrdup(node_target(c, n->id)->variant));
     if (*w->mutant) add_argument(a, "--mutant", xstrdup(w->mutant));
     add_settings(c, n->id, a);
@@ -341,10 +349,39 @@ static void make_arguments(struct cluster *c, const struct bundled_node *n, stru
     add_argument(a, "--record", xformat("%.*s/recording-%u", (int)(strrchr(data, '/') - data), data, n->starts + 1));
 }
 
+/* Does what an operator does after restoring a backup (`harrow help store-restore`). */
+static void forget_identity(const struct cluster *c, uint8_t node) {
+    char *path = xformat("%s%s/" NODE_IDENTITY_NAME, disk_of(c->host, node), data_folder(c));
+    unlink(path);
+    free(path);
+}
+
+/* A twin stands for a faulty node, which knows its own identity even if it has dropped all its data. */
+static int lend_identity(const struct cluster *c, uint8_t original, uint8_t twin, struct error *e) {
+    char *from = xformat("%s%s/" NODE_IDENTITY_NAME, disk_of(c->host, original), data_folder(c));
+    char *to = xformat("%s%s/" NODE_IDENTITY_NAME, disk_of(c->host, twin), data_folder(c));
+    char *log = xformat("%s%s/" WAL_FIRST_FILE_NAME, disk_of(c->host, twin), data_folder(c));
+    struct buffer identity = {0};
+    int failed = 0;
+    if (access(to, F_OK) && !file_read(from, NODE_IDENTITY_BYTES_MAX, &identity) &&
+        (folder_make_parents(to) || file_write(log, bytes_str("")) ||
+         file_write(to, bytes_of(identity.data, identity.size))))
+        failed = error_set(e, "cannot write %s: %s", to, strerror(errno));
+    buffer_free(&identity);
+    free(from);
+    free(to);
+    free(log);
+    return failed;
+}
+
 static int start_node(struct cluster *c, uint8_t node, uint8_t program, struct error *e) {
     struct bundled_node *n = &nodes_of(c)->node[node];
     struct arguments a = {.count = 0};
+    uint8_t original = world_identity(&c->world, node);
     int pair[2];
+    if (n->restores != c->world.roster.restores) forget_identity(c, node);
+    n->restores = c->world.roster.restores;
+    if (original != node && lend_identity(c, original, node, e)) return -1;
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair) != 0)
         return error_set(e, "socketpair: %s", strerror(errno));
     make_arguments(c, n, &a);

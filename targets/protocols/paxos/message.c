@@ -21,7 +21,7 @@ size_t paxos_encode(const struct paxos_message *m, uint8_t *out, size_t capacity
 }
 
 /* A value of commands is the proposer's number, followed by size-prefixed commands. */
-static bool value_is_valid(uint8_t kind, struct bytes value) {
+bool paxos_value_is_valid(uint8_t kind, struct bytes value) {
     if (kind == ENTRY_NOOP) return value.size == 0;
     struct reader r = {.data = value.data, .size = value.size};
     if (kind != ENTRY_COMMAND || read_u8(&r) >= MEMBERS_MAX) return false;
@@ -33,7 +33,7 @@ static bool value_is_valid(uint8_t kind, struct bytes value) {
 bool paxos_value_next(struct reader *r, uint8_t *kind, struct bytes *value) {
     *kind = read_u8(r);
     *value = read_bytes(r);
-    return !r->failed && value_is_valid(*kind, *value);
+    return !r->failed && paxos_value_is_valid(*kind, *value);
 }
 
 static bool values_are_valid(const struct paxos_message *m) {
@@ -56,11 +56,11 @@ bool paxos_decode(struct bytes b, struct paxos_message *m) {
     switch (m->kind) {
     case PAXOS_PREPARE:
     case PAXOS_ACCEPTED: return m->slot > 0 && m->ballot > 0;
-    case PAXOS_ACCEPT: return m->slot > 0 && m->ballot > 0 && value_is_valid(m->value_kind, m->data);
+    case PAXOS_ACCEPT: return m->slot > 0 && m->ballot > 0 && paxos_value_is_valid(m->value_kind, m->data);
     case PAXOS_PROMISE:
-        return m->slot > 0 && m->ballot > 0 && (m->accepted == 0 || value_is_valid(m->value_kind, m->data));
+        return m->slot > 0 && m->ballot > 0 && (m->accepted == 0 || paxos_value_is_valid(m->value_kind, m->data));
     case PAXOS_CHOSEN: return m->slot > 0 && values_are_valid(m);
-    case PAXOS_OFFER: return m->slot > 0 && value_is_valid(ENTRY_COMMAND, m->data);
+    case PAXOS_OFFER: return m->slot > 0 && paxos_value_is_valid(ENTRY_COMMAND, m->data);
     case PAXOS_FETCH:
     case PAXOS_SNAPSHOT: return m->slot > 0;
     default: return true;

@@ -46,6 +46,7 @@ struct paxos_message {
 size_t paxos_encode(const struct paxos_message *m, uint8_t *out, size_t capacity);
 /* Returns false for an unknown kind, a wrong length or malformed values. */
 bool paxos_decode(struct bytes b, struct paxos_message *m);
+bool paxos_value_is_valid(uint8_t kind, struct bytes value);
 /* Takes the next value of a CHOSEN. */
 bool paxos_value_next(struct reader *r, uint8_t *kind, struct bytes *value);
 
