@@ -44,6 +44,7 @@ def call(name, kind, is_kept):
             has_passed = True
         except OSError as error:
             if has_passed:
+                time.sleep(1)  # After the run, the peer may be killed a moment before this node. That is no failure.
                 print(f"{name} failed with {type(error).__name__}\n", end="")
                 return
             s = None
