@@ -71,20 +71,39 @@ static bool differs_at(const struct identity *a, const struct identity *b, uint3
     return a->directories[place] && b->directories[place] && a->directories[place] != b->directories[place];
 }
 
-enum identity_match identity_compare(const struct identity *own, const struct identity *other, uint8_t place,
-                                     struct error *why) {
-    if (compare_options(own, other, place, why)) return IDENTITY_DIFFERS;
+static bool has_same_address(const struct identity *a, const struct identity *b, uint32_t place) {
+    const struct member_id *x = &a->founders.id[place], *y = &b->founders.id[place];
+    return x->host == y->host && x->peer_port == y->peer_port;
+}
+
+/* Whether the two lists of --peers share only the other node's address. Behind a proxy, it would not be shared. */
+static bool is_neighbour(const struct identity *own, const struct identity *other) {
+    EACH_PLACE(place, own->founders.voters)
+        if (has_same_address(own, other, place) != (place == other->place)) return false;
+    return own->founders.voters && other->founders.voters;
+}
+
+static enum identity_match explain_conflict(const struct identity *own, const struct identity *other, uint32_t founder,
+                                            struct error *why) {
+    if (is_neighbour(own, other)) {
+        error_set(why, "belongs to another cluster, with other addresses in --peers");
+        return IDENTITY_NEIGHBOUR;
+    }
     if (!own->incarnation && differs_at(own, other, own->place)) {
         error_set(why, "has known n%u with another data directory", own->place + 1u);
         return IDENTITY_REPLACED;
     }
-    for (uint32_t founder = 0; founder < MEMBERS_MAX; founder++) {
-        if (!differs_at(own, other, founder)) continue;
-        if (founder == other->place && !other->incarnation)
-            error_set(why, "has another data directory than the n%u that this node has known", founder + 1);
-        else
-            error_set(why, "has known n%u with another data directory than this node has", founder + 1);
-        return IDENTITY_DIFFERS;
-    }
+    if (founder == other->place && !other->incarnation)
+        error_set(why, "has another data directory than the n%u that this node has known", founder + 1);
+    else
+        error_set(why, "has known n%u with another data directory than this node has", founder + 1);
+    return IDENTITY_DIFFERS;
+}
+
+enum identity_match identity_compare(const struct identity *own, const struct identity *other, uint8_t place,
+                                     struct error *why) {
+    if (compare_options(own, other, place, why)) return IDENTITY_DIFFERS;
+    for (uint32_t founder = 0; founder < MEMBERS_MAX; founder++)
+        if (differs_at(own, other, founder)) return explain_conflict(own, other, founder, why);
     return IDENTITY_MATCHES;
 }

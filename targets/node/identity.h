@@ -19,7 +19,7 @@ struct identity {
     char protocol[VARIANT_TEXT_MAX];
     uint8_t place;
     uint32_t incarnation;              /* 0 on a founder */
-    struct members founders;           /* as in --peers at the first start; empty if they are unknown */
+    struct members founders;           /* as in --peers; empty if they are unknown */
     uint64_t directories[MEMBERS_MAX]; /* the ids of the founders' directories; 0 until this node has met that one */
 
     /* The options of the running process that its peers should share. In the file, they mean nothing. */
@@ -39,7 +39,8 @@ bool identity_has_met_others(const struct identity *id);
 enum identity_match {
     IDENTITY_MATCHES,
     IDENTITY_DIFFERS,
-    IDENTITY_REPLACED, /* the other node has known this one with another directory */
+    IDENTITY_NEIGHBOUR, /* the other node has a cluster of its own, at other addresses */
+    IDENTITY_REPLACED,  /* the other node has known this one with another directory */
 };
 /* Compares a node's identity with that of a node that should be the member `place`. Unless they match, `why` continues
  * a sentence about the other node, as in "has --protocol raft, but this node has zab". */

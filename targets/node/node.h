@@ -44,7 +44,7 @@ enum { NODE_STOPPED = 0, NODE_DISK_FAILED = 1, NODE_REFUSED = 2, NODE_ASSERTION 
 #define NODE_PROTOCOL_DEFAULT "raft"
 #define NODE_CLUSTER_DEFAULT "harrow"
 #define NODE_IDENTITY_NAME "identity" /* a file in the data folder */
-#define NODE_IDENTITY_BYTES_MAX 4096 /* with room for the fields of later releases */
+#define NODE_IDENTITY_BYTES_MAX 4096  /* with room for the fields of later releases */
 #define NODE_MESSAGE_BYTES_MIN 512u
 #define NODE_MESSAGE_BYTES_MAX (1u << 20)
 

@@ -307,7 +307,8 @@ static void on_close(void *ctx, struct channel *channel, const char *why, bool s
     struct client *c = ctx;
     struct node *n = c->node;
     bool control = c->control;
-    if (!c->greeted && !c->has_asked) node_log_stranger(n, LOG_INFO, "connection_refused", json_pack("{s:s}", "reason", why));
+    if (!c->greeted && !c->has_asked)
+        node_log_stranger(n, LOG_INFO, "connection_refused", json_pack("{s:s}", "reason", why));
     if (c->greeted && channel_got_bad_frame(channel)) report_bad_frame(c, why);
     forget_client(c);
     if (control) node_stop(n);

@@ -61,7 +61,7 @@ static int refuse_founders(const struct node *n, const struct members *founders,
         string_append(list, sizeof list, "%s%s", place ? "," : "", address_text(&address, at));
     }
     return error_set(e,
-                     "data directory %s belongs to a cluster that was founded with --peers %s; the addresses may "
+                     "data directory %s belongs to a cluster that was started with --peers %s; the addresses may "
                      "change, but not their number; start the node as before%s",
                      o->data, list,
                      !o->protocol->change ? ""
@@ -110,7 +110,6 @@ static int adopt(struct node *n, const struct identity *saved, struct error *e) 
         if (!n->known.index) return refuse_founders(n, &saved->founders, e);
         keep_founders(n, &saved->founders);
     }
-    n->identity.founders = saved->founders;
     memcpy(n->identity.directories, saved->directories, sizeof saved->directories);
     return 0;
 }

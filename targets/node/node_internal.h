@@ -116,7 +116,7 @@ struct node {
     struct http_connection *http[HTTP_CONNECTIONS_MAX]; /* NULL: free */
 
     struct identity identity;
-    /* Masks of the peers whose identity does not match, and of those of them that have met other nodes. */
+    /* Masks of the peers whose identity does not match, and of those of them to which a new node gives way. */
     uint32_t differs_from, overruled_by;
     struct wire_members known; /* this node's incarnation, and the newest committed members that it has heard of */
     struct used_members used;
@@ -206,7 +206,7 @@ bool introduction_read(enum wire_type type, struct bytes payload, struct identit
  * must stop. Sets e in both of these cases. */
 int introduction_judge(struct node *n, uint8_t place, const struct sockaddr_in *at, const struct identity *other,
                        struct error *e);
-void introduction_forget(struct node *n, uint8_t place); /* that peer no longer answers */
+void introduction_forget(struct node *n, uint8_t place);                         /* that peer no longer answers */
 void introduction_compare_options(struct node *n, const struct identity *other); /* logs warnings */
 
 /* node_incarnation.c */

@@ -87,13 +87,13 @@ int introduction_judge(struct node *n, uint8_t place, const struct sockaddr_in *
     if (match == IDENTITY_MATCHES) return 0;
 
     n->differs_from |= 1u << place;
-    n->overruled_by |= (uint32_t)identity_has_met_others(other) << place;
+    if (identity_has_met_others(other) && match != IDENTITY_NEIGHBOUR) n->overruled_by |= 1u << place;
     error_set(e, "the node at %s %s", address_text(at, address), why.text);
     if (n->config.incarnation || !is_outvoted(n)) return 1;
 
     struct error cause = *e;
     bool is_added = other->founders.voters && own.founders.voters > other->founders.voters;
-    if (match == IDENTITY_DIFFERS)
+    if (match != IDENTITY_REPLACED)
         return error_set(e, "%s; correct this node's --data or its other options%s", cause.text,
                          is_added && n->o->protocol->change ? "; a new node joins with --listen and --join" : "");
     error_set(e,

@@ -165,7 +165,8 @@ static bool matches(struct peer_link *p, const struct identity *other) {
     if (outcome < 0 && !n->stopping)
         node_give_up(n, NODE_REFUSED, e.text);
     else if (outcome && !is_logged)
-        node_log_stranger(n, LOG_ERROR, "peer_refused", json_pack("{s:i, s:s}", "peer", p->place + 1, "reason", e.text));
+        node_log_stranger(n, LOG_ERROR, "peer_refused",
+                          json_pack("{s:i, s:s}", "peer", p->place + 1, "reason", e.text));
     if (outcome && p->in) node_client_close(p->in);
     return outcome == 0;
 }

@@ -144,7 +144,7 @@ int stored_log_check(struct disk *disk, const struct protocol *p, const struct c
 
     *exists = log.has_files;
     EACH_FORMAT(f)
-        if (strcmp(f->protocol, p->name) == 0) failed = check_log(f, p, c, &log, e);
+    if (strcmp(f->protocol, p->name) == 0) failed = check_log(f, p, c, &log, e);
     wal_recovered_free(&log);
     wal_close(wal);
     return failed;

@@ -19,7 +19,7 @@
 
 #include "targets/protocols/protocol.h"
 
-#define WAL_META_MAX 64 /* bytes of a meta blob */
+#define WAL_META_MAX 64                            /* bytes of a meta blob */
 #define WAL_FIRST_FILE_NAME "wal-0000000000000001" /* empty in an empty log */
 
 struct wal;

@@ -70,6 +70,12 @@ static void payloads(struct bytes input) {
     if (wire_change_decode(input, &token, &change) &&
         members_step(&(struct members){.voters = 7}, &change, UINT32_MAX, &next) == CHANGE_NEXT)
         assert(next.voters && !(members_all(&next) >> MEMBERS_MAX));
+    struct identity id, copy;
+    uint8_t identity[IDENTITY_BYTES_MAX];
+    if (identity_decode(input, &id)) {
+        assert(identity_decode(bytes_of(identity, identity_encode(&id, identity)), &copy));
+        assert(identity_compare(&id, &copy, id.place, &(struct error){{0}}) == IDENTITY_MATCHES);
+    }
     if (wire_reply_decode(input, &reply)) within(reply.result, input);
 }
 

@@ -101,8 +101,7 @@ expect_soon "after kill -9 of all what was acknowledged is there" is two kv get 
 
 refused "a second process on the same folder is refused" 2 'used by another process' \
     --id 1 --peers "127.0.0.1:${ports[9]}" --clients "127.0.0.1:${ports[10]}" --data data1
-refused "an address that is taken is named" 2 'cannot listen' --id 1 --peers "$peers" --clients "$HARROW_NODES" \
-    --data other
+refused "an address that is taken is named" 2 'cannot listen' "${alone[@]}" --data other
 
 garbage() { # port
     (exec 5<>"/dev/tcp/127.0.0.1/$1" && head -c 100000 /dev/urandom >&5) 2>/dev/null || true

@@ -83,7 +83,7 @@ check_usage() {
 check_joining() {
     for n in 1 2 3; do found $n --record "recording$n"; done
     soon "three founders serve" kv put greeting hello
-    expect_none "their folders have no new file" "$(find data* -name member -o -name lock -type d)"
+    expect_none "their folders do not lock out earlier releases" "$(find data* -name member -o -name lock -type d)"
     fails "a stranger cannot be removed" 1 'n9 is not a member' kv member remove 9 --timeout 60
     fails "a node must run before it is added" 2 'nothing was changed.*start the new node first' \
         kv member add "$(peer 4)" --timeout 0.3
@@ -128,6 +128,9 @@ check_folders() {
     mv kept4 data4
     newcomer 4 --join "$(peer 2)"
     soon "a restart needs no new options" kv transfer 4
+    end 3
+    launch 3 --peers "$(addresses "${ports[@]:0:4}")" --clients "$(addresses "${ports[@]:7:4}")"
+    soon "a founder may now list the new node in --peers" kv transfer 3
     change "a follower is removed" "n1:voter n2:voter n3:voter" remove 4
     end 4 1
     expect_found "the recording of a founder replays" '^0$' "$("$harrow" replay --node recording1 >/dev/null; echo $?)"
@@ -273,6 +276,10 @@ check_mixed_cluster() { # the program of a release that can change its members
     found 1
     for n in 2 3; do program=$1 found $n; done
     soon "$protocol: two releases serve together" kv put greeting hello
+    end 2 && found 2
+    soon "a node is upgraded" kv transfer 2
+    end 2 && program=$1 found 2
+    soon "and downgraded again" kv transfer 2
     soon "the new one leads" kv transfer 1
     program=$1 newcomer 4 --join "$(peer 1)"
     soon "and adds an old node" has_members "n1:voter n2:voter n3:voter n4:voter"

@@ -101,13 +101,13 @@ slip_protocol() {
 slip_peers() {
     local -a usual=("${peers[@]}")
     local -a peers=("${usual[@]}" 5 6)
-    refused "a longer --peers" "founded with --peers $(slots 0 "${usual[@]}");" "data$last" "$last"
+    refused "a longer --peers" "started with --peers $(slots 0 "${usual[@]}");" "data$last" "$last"
     refused "a new node in a longer --peers" "has $last addresses in --peers, but" new "$((last + 1))"
     peers=(2 1 "${usual[@]:2}")
     [ "$last" -gt 3 ] || refused "--peers in another order" 'but this node expects' "data$last" "$last"
     stop 1
     peers=(1)
-    refused "only itself in --peers" 'founded with --peers' data1 1
+    refused "only itself in --peers" 'started with --peers' data1 1
     rm -rf copy && cp -r data1 copy && rm copy/identity
     [ "$protocol" != epaxos ] || refused "the same on an older directory" 'written with 3 addresses' copy 1
     peers=("${usual[@]}")
@@ -152,10 +152,10 @@ check_neighbours() {
     local slot
     [ "$protocol" != vr:disk=none ] || return 0
     stop "${all[@]}"
+    start "$last"
     start_neighbour
     kv put theirs 1 --nodes "$(slots 8 5 6 7)" >got || fail "the neighbour serves" "$(cat got)"
-    start "$last"
-    await grep -q '"peer_refused".*has known n' log5 log6 || fail "a neighbour is refused" ""
+    await grep -q '"peer_refused".*belongs to another cluster' log5 || fail "a neighbour is refused" ""
     stop 5 6 7
     rm -rf neighbour*
     for slot in "${all[@]:0:last-1}"; do start "$slot"; done

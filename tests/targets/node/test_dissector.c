@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "targets/kv/kv.h"
+#include "targets/node/identity.h"
 #include "targets/node/wire.h"
 #include "targets/protocols/chain/chain.h"
 #include "targets/protocols/epaxos/epaxos.h"
@@ -209,6 +210,10 @@ static void wireshark_shows_operations_and_results_by_name(void **state) {
     add_configuration(&c);
     buffer_printf(&expected, "MESSAGE APPEND_REQUEST term 1 index 0 log_term 0 commit 0 round 0, 1 entries, "
                              "configuration (voters n1 n4, outgoing n1 n2)\n");
+    uint8_t identity[IDENTITY_BYTES_MAX];
+    size_t size = identity_encode(&(struct identity){.protocol = "zab", .place = 1}, identity);
+    add_frame(&c, WIRE_IDENTITY, bytes_of(identity, size), bytes_str(""));
+    buffer_printf(&expected, "IDENTITY n2, zab\n");
     fclose(c.file);
     bool there = dissects(path, "harrow", "_ws.col.Info", out, sizeof out);
     if (there) assert_string_equal(out, (const char *)expected.data);
