@@ -2,6 +2,8 @@
  * they describe one member of a cluster and not a run. */
 #include "harness/cli/cli.h"
 
+#include <sys/stat.h>
+
 #include "harness/cli/kv/kv_command.h"
 #include "targets/node/catalogue.h"
 #include "targets/node/node.h"
@@ -32,12 +34,20 @@ const struct option_row node_options[] = {
 #define FROM_MILLISECONDS(number) (number) * NS_PER_MS
 #define FROM_READ_MODE(number) (enum read_mode)(number)
 
+static bool is_socket(int fd) {
+    struct stat st;
+    return fstat(fd, &st) == 0 && S_ISSOCK(st.st_mode);
+}
+
 int command_node(struct cli *c) {
     struct error e = {{0}};
     if (!c->given[NODE_ID] || !c->given[NODE_PEERS] == !c->given[NODE_LISTEN] || !c->given[NODE_DATA])
         return cli_usage(c, "harrow node needs --id N, --data DIR, and either --peers HOST:PORT,... to found a cluster "
                             "or --listen HOST:PORT to join one; see `harrow help node`");
     if (c->given[NODE_INCARNATION] && !c->given[NODE_CONTROL]) return cli_usage(c, "--incarnation needs --control");
+    if (c->given[NODE_CONTROL] && !is_socket((int)c->number[NODE_CONTROL]))
+        return cli_usage(c, "--control %s is not the descriptor of a socket that this process has inherited",
+                         c->given[NODE_CONTROL]);
     struct node_options o = {
         .self = (uint8_t)(c->number[NODE_ID] - 1),
         .metrics_port = (uint16_t)c->number[NODE_METRICS],

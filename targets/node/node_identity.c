@@ -138,16 +138,19 @@ static int draw_directory_id(struct node *n, struct error *e) {
 int identity_open(struct node *n, struct error *e) {
     struct identity saved;
     struct error why;
-    bool has_log;
     int is_saved = incarnation_load(n, e) ? -1 : load(n, &saved, e);
     if (is_saved < 0) return -1;
     if (n->o->incarnation && !n->changed) is_saved = false; /* a test lets a node join with the disk of another one */
 
     n->identity = identity_of_options(n);
     if (is_saved ? adopt(n, &saved, e) : draw_directory_id(n, e)) return -1;
-    if (stored_log_check(&n->disk.base, n->o->protocol, &n->config, &has_log, &why))
-        return error_set(e, "data directory %s %s", n->o->data, why.text);
-    if (is_saved && !has_log) {
+    enum stored_log log = stored_log_check(&n->disk.base, n->o->protocol, &n->config, &why);
+    if (log == STORED_LOG_DIFFERS) return error_set(e, "data directory %s %s", n->o->data, why.text);
+    if (log == STORED_LOG_UNREADABLE) {
+        error_set(e, "%s", why.text);
+        return advise_replacement(n, e);
+    }
+    if (log == STORED_LOG_MISSING && is_saved) {
         error_set(e, "data directory %s has lost its log, so this node has forgotten its votes; leave it down",
                   n->o->data);
         return advise_replacement(n, e);
@@ -156,7 +159,8 @@ int identity_open(struct node *n, struct error *e) {
 
     if (incarnation_complete(n, e)) return -1;
     /* The log comes first, so that an identity without a log proves a loss. */
-    if (!has_log && wal_create(&n->disk.base, &why)) return error_set(e, "data directory %s: %s", n->o->data, why.text);
+    if (log == STORED_LOG_MISSING && wal_create(&n->disk.base, &why))
+        return error_set(e, "data directory %s: %s", n->o->data, why.text);
     return is_saved ? 0 : save(n, &n->identity, e);
 }
 

@@ -363,7 +363,7 @@ int replica_start(struct replica *r, const struct config *c, const struct replic
     struct wal_recovered rec;
     struct wal_options options = {
         .segment_bytes_max = env->segment_bytes,
-        .pending_snapshots_max = 2, /* `taken` and `received` */
+        .pending_snapshots_max = REPLICA_PENDING_SNAPSHOTS_MAX,
         .bugs = {rules->ignore_sync_errors, rules->trust_page_cache, rules->refuse_torn_tail}};
     if (wal_open(env->disk, options, &r->wal, &rec, e) != WAL_OK) {
         r->wal = NULL;

@@ -30,6 +30,7 @@ struct replica_env {
     uint32_t segment_bytes;       /* as in struct wal_options */
 };
 
+#define REPLICA_PENDING_SNAPSHOTS_MAX 2 /* that wait for the disk: one that it took, and one that it received */
 #define REPLICA_TIMERS (PROTOCOL_TIMERS_MAX + 1) /* one more for the leases */
 #define NO_INDEX UINT64_MAX
 /* In every world and with every protocol, the log has room for this many entries between two snapshots. */

@@ -5,6 +5,7 @@
  * same log. */
 #include "targets/node/stored_log.h"
 
+#include "targets/node/replica.h"
 #include "targets/protocols/epaxos/epaxos.h"
 #include "targets/protocols/paxos/paxos.h"
 #include "targets/protocols/pbft/pbft.h"
@@ -134,18 +135,16 @@ static int check_log(const struct log_format *f, const struct protocol *p, const
     return check_settings(p, c, bytes_of(log->meta, log->meta_size), e);
 }
 
-int stored_log_check(struct disk *disk, const struct protocol *p, const struct config *c, bool *exists,
-                     struct error *e) {
+enum stored_log stored_log_check(struct disk *disk, const struct protocol *p, const struct config *c, struct error *e) {
     struct wal *wal;
     struct wal_recovered log;
-    int failed = 0;
-    *exists = true;
-    if (wal_open(disk, (struct wal_options){.only_reads = true}, &wal, &log, NULL) != WAL_OK) return 0;
+    struct wal_options options = {.pending_snapshots_max = REPLICA_PENDING_SNAPSHOTS_MAX, .only_reads = true};
+    if (wal_open(disk, options, &wal, &log, e) != WAL_OK) return STORED_LOG_UNREADABLE;
 
-    *exists = log.has_files;
+    enum stored_log found = log.has_files ? STORED_LOG_FITS : STORED_LOG_MISSING;
     EACH_FORMAT(f)
-    if (strcmp(f->protocol, p->name) == 0) failed = check_log(f, p, c, &log, e);
+    if (strcmp(f->protocol, p->name) == 0 && check_log(f, p, c, &log, e)) found = STORED_LOG_DIFFERS;
     wal_recovered_free(&log);
     wal_close(wal);
-    return failed;
+    return found;
 }
