@@ -67,7 +67,7 @@ void clients_forget(struct node *n) {
 static bool takes_requests(const struct client *c) {
     const struct node *n = c->node;
     return !n->stopping && !n->fatal && replica_running(n->replica) && c->unanswered < REQUESTS_PER_CLIENT_MAX &&
-           n->requests_unanswered < REQUESTS_MAX;
+           n->requests_unanswered < REQUESTS_MAX && !n->serves_from_ns;
 }
 
 static void on_request(struct client *c, struct bytes payload) {
@@ -177,10 +177,12 @@ static bool accept_peer(struct client *c, uint8_t place, struct member_id id) {
 }
 
 static void on_identity(struct client *c, struct bytes payload) {
-    struct identity own = introduction_of(c->node), other;
-    struct error why;
-    if (!identity_decode(payload, &other) || identity_compare(&own, &other, other.place, &why) != IDENTITY_MATCHES) {
-        refuse_hello(c, "an identity that does not match this node's");
+    struct identity other;
+    struct error e = {"a malformed identity"};
+    int outcome = identity_decode(payload, &other) ? introduction_judge_caller(c->node, &other, &e) : 1;
+    if (outcome < 0 && !c->node->stopping) node_give_up(c->node, NODE_REFUSED, e.text);
+    if (outcome) {
+        refuse_hello(c, e.text);
         return;
     }
     c->is_introduced = true;
@@ -385,6 +387,7 @@ static void accept_client(struct node *n, int fd) {
 
 void clients_tick(struct node *n) {
     uint64_t now = uv_hrtime();
+    if (now > n->serves_from_ns) n->serves_from_ns = 0;
     for (uint32_t i = 0; i < CONNECTIONS_MAX; i++) {
         struct client *c = n->clients[i];
         if (c && !c->greeted && now - c->opened_ns > HELLO_TIMEOUT_NS) refuse_hello(c, "no HELLO in 10 seconds");

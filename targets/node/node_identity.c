@@ -131,20 +131,26 @@ static int draw_directory_id(struct node *n, struct error *e) {
  *| 3. Start the nodes with their usual options.
  *|
  *| The nodes are then a new cluster, and refuse those of the old one. Writes after the backup are lost. This needs a
- *| protocol with a leader and a log on disk, and a backup from before the first membership change.
+ *| protocol with a leader and a log on disk, and a backup from before the first membership change. With a later one,
+ *| restore the backup of each member to that member.
  *|
- *| Never restore only some of the nodes. They would have forgotten their votes, and the entries that they have
- *| acknowledged. */
+ *| If most nodes have lost their data, the directory of one that is left serves as the backup.
+ *|
+ *| Never restore only some of the nodes. Beside old nodes, they would have forgotten their votes and the entries that
+ *| they have acknowledged. Empty nodes could elect a leader that discards the backup. */
 int identity_open(struct node *n, struct error *e) {
     struct identity saved;
     struct error why;
-    int is_saved = incarnation_load(n, e) ? -1 : load(n, &saved, e);
+    int failed = incarnation_load(n, e), is_saved = load(n, &saved, failed ? &why : e);
     if (is_saved < 0) return -1;
     if (n->o->incarnation && !n->changed) is_saved = false; /* a test lets a node join with the disk of another one */
 
     n->identity = identity_of_options(n);
-    if (is_saved ? adopt(n, &saved, e) : draw_directory_id(n, e)) return -1;
+    failed = failed || (is_saved ? adopt(n, &saved, e) : draw_directory_id(n, e));
     enum stored_log log = stored_log_check(&n->disk.base, n->o->protocol, &n->config, &why);
+    if (failed && is_saved && log == STORED_LOG_UNUSED && !identity_has_met_others(&saved))
+        string_append(e->text, sizeof e->text, "; or delete the directory, which has never been used");
+    if (failed) return -1;
     if (log == STORED_LOG_DIFFERS) return error_set(e, "data directory %s %s", n->o->data, why.text);
     if (log == STORED_LOG_UNREADABLE) {
         error_set(e, "%s", why.text);
@@ -156,6 +162,8 @@ int identity_open(struct node *n, struct error *e) {
         return advise_replacement(n, e);
     }
     if (peers_ask_before_start(n, e)) return -1;
+    if (n->o->nodes == 1 && n->o->protocol->change && log != STORED_LOG_FITS)
+        n->serves_from_ns = uv_hrtime() + SOLE_FOUNDER_WAIT_NS;
 
     if (incarnation_complete(n, e)) return -1;
     /* The log comes first, so that an identity without a log proves a loss. */

@@ -51,7 +51,10 @@ static int adopt(struct node *n, const struct wire_members *saved, struct error 
     char at[ADDRESS_TEXT_MAX];
     id.incarnation = saved->id.incarnation;
     if (saved->from != own->from)
-        return error_set(e, "data directory %s belongs to the node with --id %u; %s", data, saved->from + 1u, advice);
+        return error_set(e,
+                         "data directory %s belongs to the node with --id %u; %s; after a membership change, a backup "
+                         "can restore only the node that it was made from",
+                         data, saved->from + 1u, advice);
     if (saved->cluster != own->cluster || strcmp(saved->protocol, own->protocol) != 0)
         return error_set(e, "data directory %s belongs to a cluster with another --cluster or --protocol; %s", data,
                          advice);

@@ -19,6 +19,10 @@ enum { ELECTION_BUCKETS = 12, TICK_MS = 50 };
 #define REQUESTS_PER_CLIENT_MAX 16384u     /* unanswered, of one client */
 #define HELD_BYTES_MAX ((size_t)256 << 20) /* unfinished frames and unread answers, of all connections */
 #define STRANGER_LINES_PER_S 20u           /* limits the log lines that unknown connections can cause */
+#define RECONNECT_NS_MAX (500 * NS_PER_MS)
+/* A sole founder has no peer to ask whether its directory is really new. So at first it serves no clients, until any
+ * node that has joined its cluster has had the time to call. */
+#define SOLE_FOUNDER_WAIT_NS (RECONNECT_NS_MAX + 3 * TICK_MS * NS_PER_MS)
 #define HELLO_TIMEOUT_NS (10 * NS_PER_S)
 
 struct node;
@@ -118,6 +122,7 @@ struct node {
     struct identity identity;
     /* Masks of the peers whose identity does not match, and of those of them to which a new node gives way. */
     uint32_t differs_from, overruled_by;
+    uint64_t serves_from_ns;   /* see SOLE_FOUNDER_WAIT_NS; 0 once it has passed */
     struct wire_members known; /* this node's incarnation, and the newest committed members that it has heard of */
     struct used_members used;
     bool changed; /* the cluster has begun to change its members; `known` is saved in the folder */
@@ -206,6 +211,7 @@ bool introduction_read(enum wire_type type, struct bytes payload, struct identit
  * must stop. Sets e in both of these cases. */
 int introduction_judge(struct node *n, uint8_t place, const struct sockaddr_in *at, const struct identity *other,
                        struct error *e);
+int introduction_judge_caller(struct node *n, const struct identity *other, struct error *e); /* the same */
 void introduction_forget(struct node *n, uint8_t place);                         /* that peer no longer answers */
 void introduction_compare_options(struct node *n, const struct identity *other); /* logs warnings */
 

@@ -1,7 +1,7 @@
 /* Nodes show each other their identities (identity.h) before they exchange messages.
  *
- * The node that opens a connection asks first, with a visitor's HELLO. If the answer matches, it sends its own
- * IDENTITY, and then the usual greeting. An earlier release answers the HELLO with its members, and gets a new
+ * The node that opens a connection asks first, with a visitor's HELLO. After the answer, it sends its own IDENTITY,
+ * and if the two match, the usual greeting. An earlier release answers the HELLO with its members, and gets a new
  * connection with only the greeting.
  *
  * A node records a founder only when it has found that founder at the address that it knows for it, and the founder has
@@ -77,6 +77,27 @@ static bool is_outvoted(const struct node *n) {
     return !n->changed && !members_is_quorum(&n->config.founders, ~n->differs_from);
 }
 
+static int advise_new_directory(const struct node *n, struct error *e) {
+    struct error cause = *e;
+    error_set(e,
+              "%s, so with --data %s this node could lose acknowledged writes; correct --data or --peers; if most "
+              "nodes have lost their data, see `harrow help store-restore`; if only this one has, leave it down",
+              cause.text, n->o->data);
+    return advise_replacement(n, e);
+}
+
+static int advise_outvoted(const struct node *n, enum identity_match match, const struct identity *other,
+                           struct error *e) {
+    struct error cause = *e;
+    const char *more = "";
+    if (!identity_has_met_others(&n->identity) && match == IDENTITY_REPLACED) return advise_new_directory(n, e);
+    if (identity_has_met_others(&n->identity))
+        more = "; if the other nodes have lost their data, keep this directory and see `harrow help store-restore`";
+    else if (n->o->protocol->change && other->founders.voters && n->config.founders.voters > other->founders.voters)
+        more = "; a new node joins with --listen and --join";
+    return error_set(e, "%s; correct this node's --data or its other options%s", cause.text, more);
+}
+
 int introduction_judge(struct node *n, uint8_t place, const struct sockaddr_in *at, const struct identity *other,
                        struct error *e) {
     char address[ADDRESS_TEXT_MAX];
@@ -89,18 +110,19 @@ int introduction_judge(struct node *n, uint8_t place, const struct sockaddr_in *
     n->differs_from |= 1u << place;
     if (identity_has_met_others(other) && match != IDENTITY_NEIGHBOUR) n->overruled_by |= 1u << place;
     error_set(e, "the node at %s %s", address_text(at, address), why.text);
-    if (n->config.incarnation || !is_outvoted(n)) return 1;
+    return n->config.incarnation || !is_outvoted(n) ? 1 : advise_outvoted(n, match, other, e);
+}
 
-    struct error cause = *e;
-    bool is_added = other->founders.voters && own.founders.voters > other->founders.voters;
-    if (match != IDENTITY_REPLACED)
-        return error_set(e, "%s; correct this node's --data or its other options%s", cause.text,
-                         is_added && n->o->protocol->change ? "; a new node joins with --listen and --join" : "");
-    error_set(e,
-              "%s than %s, so this node could lose acknowledged writes; correct --data or --peers; if the directory is "
-              "lost, leave this node down",
-              cause.text, n->o->data);
-    return advise_replacement(n, e);
+/* A founder with a new directory cannot ask the nodes that have joined, so here it takes a caller's word. */
+int introduction_judge_caller(struct node *n, const struct identity *other, struct error *e) {
+    struct error why;
+    struct identity own = introduction_of(n);
+    enum identity_match match = identity_compare(&own, other, other->place, &why);
+    if (match == IDENTITY_MATCHES) return 0;
+
+    error_set(e, "a node that calls itself n%u %s", other->place + 1u, why.text);
+    bool gives_way = match == IDENTITY_REPLACED && other->incarnation && !identity_has_met_others(&own);
+    return gives_way && n->o->protocol->change ? advise_new_directory(n, e) : 1;
 }
 
 void introduction_forget(struct node *n, uint8_t place) {

@@ -11,7 +11,7 @@
 
 #include "targets/node/node_internal.h"
 
-enum { BACKOFF_MIN_MS = 50, BACKOFF_MAX_MS = 500, CONNECT_TIMEOUT_MIN_MS = 500 };
+enum { BACKOFF_MIN_MS = 50, CONNECT_TIMEOUT_MIN_MS = 500 };
 enum { ACCEPTS_PER_TURN = 64, LISTEN_BACKLOG = 4096 };
 enum { SLOW_QUEUE_BYTES_MIN = 32 << 10, KERNEL_UNSENT_BYTES = 128 << 10 }; /* see is_congested */
 #define PEER_QUEUE_BYTES ((size_t)16 << 20)
@@ -83,7 +83,7 @@ void peers_disconnect(struct peer_link *p) {
 static void try_later(struct peer_link *p, uint64_t now) {
     peers_disconnect(p);
     p->backoff_ns = p->backoff_ns ? 2 * p->backoff_ns : BACKOFF_MIN_MS * NS_PER_MS;
-    if (p->backoff_ns > BACKOFF_MAX_MS * NS_PER_MS) p->backoff_ns = BACKOFF_MAX_MS * NS_PER_MS;
+    if (p->backoff_ns > RECONNECT_NS_MAX) p->backoff_ns = RECONNECT_NS_MAX;
     p->next_try_ns = now + p->backoff_ns;
 }
 
@@ -175,7 +175,13 @@ static bool matches(struct peer_link *p, const struct identity *other) {
 static void on_frame(void *ctx, struct channel *c, enum wire_type type, struct bytes payload) {
     struct peer_link *p = ctx;
     struct identity other;
-    if (p->is_greeted || !introduction_read(type, payload, &other) || !matches(p, &other)) {
+    bool is_answer = !p->is_greeted && introduction_read(type, payload, &other);
+    if (is_answer && type == WIRE_IDENTITY) {
+        introduction_send(p->node, c);
+        channel_flush(c); /* The other node must see it even if this one hangs up. */
+        if (p->out != c) return;
+    }
+    if (!is_answer || !matches(p, &other)) {
         try_later(p, uv_hrtime());
         return;
     }
@@ -189,7 +195,6 @@ static void on_frame(void *ctx, struct channel *c, enum wire_type type, struct b
     p->is_introduced = true;
     p->directory = identity_own_directory(&other);
     introduction_compare_options(p->node, &other);
-    introduction_send(p->node, c);
     greet(p);
     peers_meet(p);
 }

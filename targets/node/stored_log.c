@@ -135,13 +135,20 @@ static int check_log(const struct log_format *f, const struct protocol *p, const
     return check_settings(p, c, bytes_of(log->meta, log->meta_size), e);
 }
 
+/* A leader of Raft begins each term with an empty entry. */
+static bool is_used(const struct wal_recovered *log) {
+    for (size_t i = 0; i < log->entries_count; i++)
+        if (log->entries[i].kind != ENTRY_NOOP) return true;
+    return log->snapshot_index;
+}
+
 enum stored_log stored_log_check(struct disk *disk, const struct protocol *p, const struct config *c, struct error *e) {
     struct wal *wal;
     struct wal_recovered log;
     struct wal_options options = {.pending_snapshots_max = REPLICA_PENDING_SNAPSHOTS_MAX, .only_reads = true};
     if (wal_open(disk, options, &wal, &log, e) != WAL_OK) return STORED_LOG_UNREADABLE;
 
-    enum stored_log found = log.has_files ? STORED_LOG_FITS : STORED_LOG_MISSING;
+    enum stored_log found = !log.has_files ? STORED_LOG_MISSING : is_used(&log) ? STORED_LOG_FITS : STORED_LOG_UNUSED;
     EACH_FORMAT(f)
     if (strcmp(f->protocol, p->name) == 0 && check_log(f, p, c, &log, e)) found = STORED_LOG_DIFFERS;
     wal_recovered_free(&log);

@@ -7,6 +7,7 @@
 
 enum stored_log {
     STORED_LOG_FITS,
+    STORED_LOG_UNUSED, /* it fits, and holds no command yet */
     STORED_LOG_MISSING,
     STORED_LOG_UNREADABLE, /* the error names the file */
     STORED_LOG_DIFFERS,    /* it needs another protocol or other options; the error continues "The directory ..." */

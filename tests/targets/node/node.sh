@@ -78,7 +78,7 @@ refused "an id beyond the peers is refused" 254 '--id 4' --id 4 --peers "$peers"
 refused "a heartbeat slower than elections is refused" 254 '--heartbeat' \
     --id 1 --peers "$peers" --data x --heartbeat 900
 for fd in 0 99; do
-    refused "--control $fd is no socket" 254 'not the descriptor of a socket' --id 1 --peers "$peers" --data x --control $fd
+    refused "--control $fd is no socket" 254 'not the descriptor' --id 1 --peers "$peers" --data x --control $fd
 done
 refused "a mutant that is not there is refused" 254 'raft/none' --id 1 --peers "$peers" --data x --mutant raft/none
 

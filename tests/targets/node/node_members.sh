@@ -122,6 +122,9 @@ check_folders() {
     fails "the folder of another node is refused" 2 'belongs to the node with --id 4' node --id 6 "${four[@]}"
     fails "so is that of another cluster" 2 'another --cluster' node --id 4 "${four[@]}" --cluster other
     mv data4 kept4
+    fails "a new node needs the right name" 2 'same --cluster' node --id 4 "${four[@]}" --join "$(peer 1)" --cluster x
+    fails "its folder may then be deleted" 2 'which has never been used' node --id 4 "${four[@]}" --join "$(peer 1)"
+    rm -r data4
     fails "a wiped node cannot return under its old id" 2 'remove that member first' \
         node --id 4 "${four[@]}" --join "$(peer 1)"
     rm -r data4
@@ -238,6 +241,10 @@ check_single_founder() {
     newcomer 2 --join "$(peer 1)" --learner
     soon "a learner joins it" has_members "n1:voter n2:learner"
     change "and gets a vote" "n1:voter n2:voter" add "$(peer 2)"
+    end 1
+    fails "its new directory gives way to the node that joined" 2 'calls itself n2 has known n1' \
+        node --id 1 --peers "$(peer 1)" --clients "$(client 1)" --protocol "$protocol" --data typo
+    launch 1 --peers "$(peer 1)" --clients "$(client 1)"
     change "the founder leaves" n2:voter remove 1
     end 1
     expect_found "the new node has its data" '^hello$' "$(kv get greeting)"
@@ -300,14 +307,16 @@ check_usage
 check_joining
 check_folders
 check_repair
+begin raft
+check_single_founder
 [ "$part" = check-all ] || finish
 
 for name in raft multipaxos; do
     begin $name
     check_resizing
-    begin $name
-    check_single_founder
 done
+begin multipaxos
+check_single_founder
 mapfile -t releases < <(sed -n '/^c98ebd1 /,$s/ .*//p' "$tree/packaging/releases") # docs/reference/releases.md
 for release in "${releases[@]}"; do
     old=$("$tree/packaging/build-release.sh" "$release") # a failed build ends the test

@@ -37,9 +37,9 @@ start() { # id, options...
     pids[$slot]=$!
     await grep -Eq '"event_type":"(start|error)"' "log$slot" || true
 }
-start_all() { # options...
+start_all() {
     local id
-    for id in "${all[@]}"; do start "$id" "$@"; done
+    for id in "${all[@]}"; do start "$id"; done
 }
 kv() { "$harrow" kv --timeout 60 --nodes "$(slots 8 "${peers[@]}")" "$@" 2>&1; }
 fail() { not_ok "$protocol: $1" "$2"$'\n'"$(tail -n 4 log*)" && finish; } # the later steps depend on each one
@@ -49,7 +49,9 @@ write() { # a new key, with this value or a short one
     said=$(kv put "$key" "${1:-v}") || fail "a write is acknowledged" "$said"
     echo "$key" >>acknowledged
 }
-is_level() { [ "$(kv status --json --timeout 1 | grep -Eo '"applied": ?[0-9]+' | uniq -c | awk '{print $1}')" = "$last" ]; }
+is_level() {
+    [ "$(kv status --json --timeout 1 | grep -Eo '"applied": ?[0-9]+' | uniq -c | awk '{print $1}')" = "$last" ]
+}
 settle() { await is_level || fail "all nodes catch up" "$(kv status --timeout 1)"; }
 loses_nothing() { # what; all nodes run as they should
     local key
@@ -118,8 +120,8 @@ slip_directory() {
     refused "another --cluster" 'belongs to --cluster harrow, not to test' "data$last" "$last" --cluster test
     rm -rf copy && cp -r foreign/data1 copy
     refused "the directory of another node" 'belongs to the node with --id 1' copy "$last"
-    refused "the directory of another cluster with the same options" 'another data directory' "foreign/data$last" "$last"
-    refused "a mistyped --data" "has known n$last with another data directory than typo" typo "$last"
+    refused "the directory of a similar cluster" 'another data directory' "foreign/data$last" "$last"
+    refused "a mistyped --data" "has known n$last with another data directory, so with --data typo" typo "$last"
     copy && rm copy/identity
     refused "a deleted identity" "has known n$last with another" copy "$last"
     copy && rm copy/wal-*
@@ -262,10 +264,10 @@ check_protocol() {
 }
 
 # Those that only a node that joins or a test uses are in node_members.sh and test_mutants.c.
-tested=" --id --peers --clients --data --protocol --cluster --listen --join --learner --mutant --control --incarnation "
+tested="--id --peers --clients --data --protocol --cluster --listen --join --learner --mutant --control --incarnation "
 for option in "${harmless[@]}"; do tested+="${option%%=*} "; done
-expect_none "each option of harrow node is in this table" \
-    "$("$harrow" help node | sed -n '/^Options/,$s/^  \(--[a-z-]*\) .*/\1/p' | grep -vxFf <(tr ' ' '\n' <<<"$tested") || true)"
+expect_same "the options of harrow node are those in this table" "$(xargs -n 1 <<<"$tested" | sort)" \
+    "$("$harrow" help node | sed -n '/^Options/,$s/^  \(--[a-z-]*\) .*/\1/p' | sort)"
 
 for name in "$@"; do check_protocol "$name"; done
 finish
