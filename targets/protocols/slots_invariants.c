@@ -269,6 +269,16 @@ static void on_configuration(struct observer *o, uint8_t node, const struct slot
     v->configuration = configurations_propose(&x->configurations, o, node, r->slot, r->value);
 }
 
+static void check_value(struct observer *o, uint8_t node, const struct slot_record *r, const struct vote *v,
+                        uint64_t hash) {
+    if (v->hash != hash)
+        invariant_broken(
+            o, "one value a ballot",
+            "n%u accepted a value for slot %llu at ballot %llu, but a different value was accepted earlier "
+            "at that ballot",
+            node + 1u, U(r->slot), U(r->ballot));
+}
+
 static void on_accepted(struct observer *o, uint8_t node, const struct slot_record *r, uint64_t hash) {
     struct paxos_node *n = &observed(o)->node[node];
     struct slot_seen *s = slot_of(n, r->slot);
@@ -277,7 +287,11 @@ static void on_accepted(struct observer *o, uint8_t node, const struct slot_reco
         invariant_broken(o, "accepted ballots rise",
                          "n%u accepted slot %llu at ballot %llu after it had accepted at ballot %llu", node + 1u,
                          U(r->slot), U(r->ballot), U(s->accepted));
-    if (r->ballot == s->accepted) return; /* the same record at another place of the log */
+    struct vote *v = vote_for(observed(o), r->slot, r->ballot, hash);
+    if (r->ballot == s->accepted) { /* it must be the same record, at another place of the log */
+        check_value(o, node, r, v, hash);
+        return;
+    }
     if (r->ballot < promised)
         invariant_broken(o, "promises are kept", "n%u accepted slot %llu at ballot %llu after it had promised %llu",
                          node + 1u, U(r->slot), U(r->ballot), U(promised));
@@ -288,18 +302,12 @@ static void on_accepted(struct observer *o, uint8_t node, const struct slot_reco
                          "n%u accepted slot %llu at ballot %llu, but has promised only ballot %llu", node + 1u,
                          U(r->slot), U(r->ballot), U(promised));
     s->accepted = r->ballot;
-    struct vote *v = vote_for(observed(o), r->slot, r->ballot, hash);
     if (r->kind == ENTRY_CONFIGURATION && !v->configuration) on_configuration(o, node, r, v);
     if (r->ballot == configuration_of(&observed(o)->configurations, r->slot)->ballot)
         invariant_broken(o, "one configuration a ballot",
                          "n%u accepted slot %llu at ballot %llu, which chose a configuration in an earlier slot",
                          node + 1u, U(r->slot), U(r->ballot));
-    if (v->hash != hash)
-        invariant_broken(
-            o, "one value a ballot",
-            "n%u accepted a value for slot %llu at ballot %llu, but a different value was accepted earlier "
-            "at that ballot",
-            node + 1u, U(r->slot), U(r->ballot));
+    check_value(o, node, r, v, hash);
     const struct chosen *c = chosen_of(observed(o), r->slot);
     if (c->ballot && r->ballot > c->ballot && hash != c->hash)
         invariant_broken(

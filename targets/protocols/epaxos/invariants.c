@@ -351,11 +351,12 @@ static void boot(struct observer *o, uint8_t node, const struct durable *d) {
     for (size_t i = 0; i < d->entries_count && epaxos_record_decode(d->entries[i].payload, (uint8_t)o->nodes, &r);
          i++) {
         struct record_write w = record_write(o, &r, 0, NULL);
-        if (*map64_get(&found, epaxos_name(r.id)) == i && !covers(&w.stored, &known_of(p, r.id)->disk[node]))
+        bool is_last = *map64_get(&found, epaxos_name(r.id)) == i;
+        if (is_last && !covers(&w.stored, &known_of(p, r.id)->disk[node]))
             invariant_broken(o, "recovery", "n%u forgot what was durable of instance %u.%u", node + 1u,
                              r.id.replica + 1u, r.id.number);
         hold(p, node, &w);
-        recoveries_observe_record(p->recoveries, o, node, &r);
+        if (is_last) recoveries_observe_record(p->recoveries, o, node, &r);
         if (r.status >= EPAXOS_COMMITTED) on_commit(o, node, &r, w.value);
     }
     map64_free(&found);

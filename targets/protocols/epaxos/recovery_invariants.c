@@ -46,6 +46,7 @@ struct promise {     /* a record with a ballot above 0 */
 
 struct conflicts {   /* what a replica held when a TryPreAccept arrived */
     uint32_t before; /* the instance's try before it, plus one; 0: none */
+    uint32_t start;  /* of its replica */
     uint32_t ballot;
     uint8_t replica;
     struct epaxos_id conflict; /* one that it must report; its number is 0 if there is none */
@@ -141,12 +142,15 @@ static bool has_leader_attributes(const struct recoveries *s, const struct obser
     return at->seq == i->leader_seq && is_vector(s, o, i->leader_deps, at->deps);
 }
 
-/* A leader may use a number again after a crash, if no message has named it. So its latest proposal counts. */
+/* A leader may use a number again after a crash, if no message has named it. So its latest proposal counts.
+ *
+ * The same proposal comes again when its leader restarts, or copies the record behind a snapshot. Others may have
+ * committed the instance by then, so this must leave the committed dependencies alone. */
 static void note_proposal(struct recoveries *s, const struct observer *o, struct instance_seen *i,
                           const struct epaxos_record *r) {
     i->command = command_hash(r->command);
     i->leader_seq = r->at.seq;
-    i->deps = i->leader_deps = keep_vector(s, o, i->leader_deps, r->at.deps);
+    i->leader_deps = keep_vector(s, o, i->leader_deps, r->at.deps);
 
     struct footprint keys[FOOTPRINT_MAX];
     i->keys_first = (uint32_t)s->keys_count;
@@ -162,7 +166,7 @@ static void note_commit(struct recoveries *s, const struct observer *o, uint8_t 
                         const struct epaxos_record *r) {
     i->committed |= (uint16_t)(1u << node);
     i->is_noop = r->entry_kind == ENTRY_NOOP;
-    i->deps = keep_vector(s, o, i->deps, r->at.deps);
+    i->deps = keep_vector(s, o, i->deps ? i->deps : i->leader_deps, r->at.deps);
     if (!r->at.has_weak) return;
     i->has_weak |= (uint16_t)(1u << node);
     i->weak = keep_vector(s, o, i->weak, r->at.weak);
@@ -303,7 +307,8 @@ static void add_conflict(const struct recoveries *s, const struct observer *o, s
  * leader never conflict, because the later one depends on the earlier one. */
 static void note_try(struct recoveries *s, const struct observer *o, uint8_t node, const struct epaxos_message *m) {
     struct instance_seen *x = instance_of(s, m->id);
-    struct conflicts c = {.before = x->last_try, .ballot = m->ballot, .replica = node};
+    struct conflicts c = {
+        .before = x->last_try, .start = s->replicas[node].start, .ballot = m->ballot, .replica = node};
     for (uint8_t q = 0; q < o->nodes; q++) {
         c.known[q] = m->at.deps[q];
         for (uint32_t k = m->at.deps[q] + 1; k < s->rows[q].count && q != m->id.replica; k++) {
@@ -373,15 +378,15 @@ static const char *find_wrong_claim(const struct observer *o, const struct confl
     return NULL;
 }
 
-/* The question may have come more than once, so the answer must fit one of its arrivals. A conflict need not be durable
- * yet: the commands and pre-accepts that rule out a fast commit still do so after a crash. */
+/* The question may have come more than once, so the answer must fit one of its arrivals since the replica's start. A
+ * conflict need not be durable yet: the commands and pre-accepts that rule out a fast commit still do so after a crash. */
 static void check_conflicts(struct recoveries *s, struct observer *o, uint8_t node, const struct epaxos_message *m) {
     recoveries_observe_input(s, o, node); /* an answer that needs no sync leaves before the step ends */
     struct epaxos_id omitted = {0};
     const char *claim = "its conflicts without being asked";
     for (uint32_t at = instance_of(s, m->id)->last_try; at; at = s->tries[at - 1].before) {
         const struct conflicts *c = &s->tries[at - 1];
-        if (c->replica != node || c->ballot != m->ballot) continue;
+        if (c->replica != node || c->start != s->replicas[node].start || c->ballot != m->ballot) continue;
         omitted = find_omission(o, c, m);
         claim = find_wrong_claim(o, c, m);
         if (!omitted.number && !claim) return;

@@ -11,7 +11,8 @@ struct recoveries *recoveries_new(void);
 void recoveries_free(struct recoveries *s);
 void recoveries_reset(struct recoveries *s);
 
-/* Call for each record that a replica writes, and after recoveries_observe_boot for each one that it has found. */
+/* Call for each record that a replica writes, and after recoveries_observe_boot for the last one that it has found of
+ * each instance. The earlier ones no longer say what it holds. */
 void recoveries_observe_record(struct recoveries *s, const struct observer *o, uint8_t node,
                                const struct epaxos_record *r);
 void recoveries_observe_boot(struct recoveries *s, const struct observer *o, uint8_t node, const struct durable *d);

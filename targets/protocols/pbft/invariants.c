@@ -48,7 +48,7 @@ struct write {
 struct pbft_node {
     struct write *unsynced; /* a queue */
     uint32_t first, count, capacity;
-    uint64_t reported_view, checkpoint;
+    uint64_t reported_view, report_digest, checkpoint;
 };
 struct outcome {                  /* of a sequence number */
     uint64_t locked, locked_view; /* the digest that a quorum has prepared, and the first view in which it has */
@@ -216,7 +216,11 @@ static void on_append(struct observer *o, uint8_t node, const struct effect *e) 
     n->unsynced[n->count++] = (struct write){e->written, e->term, r};
 }
 
+/* Skips the copies of a report. But a replica that restarts during a view change makes a new one for the same view. */
 static void check_report(struct observer *o, uint8_t node, struct bytes data) {
+    if (node_of(o, node)->report_digest == pbft_digest(data)) return;
+    node_of(o, node)->report_digest = pbft_digest(data);
+
     struct pbft_report r;
     uint64_t reported[PBFT_WINDOW_MAX] = {0};
     memcpy(&r, data.data, data.size);
@@ -246,7 +250,7 @@ static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
         invariant_broken(o, "well-formed messages", "n%u sent a malformed message", node + 1u);
         return;
     }
-    if (m.kind == PBFT_VIEW_CHANGE && m.origin == node && m.view > node_of(o, node)->reported_view)
+    if (m.kind == PBFT_VIEW_CHANGE && m.origin == node && m.view >= node_of(o, node)->reported_view)
         check_report(o, node, m.data);
     if (m.kind != PBFT_PRE_PREPARE && m.kind != PBFT_PREPARE && m.kind != PBFT_COMMIT) return;
     if (!(m.kind == PBFT_COMMIT ? has_prepared : has_accepted)(o, node, m.view, m.sequence, m.digest))

@@ -39,6 +39,7 @@ static void preaccept(uint8_t node, struct epaxos_id id) {
 static int begin(void **state) {
     static uint8_t encoded[64];
     command = bytes_of(encoded, kv_command_encode(&(struct kv_command){0}, encoded, sizeof encoded));
+    o.broken[0] = 0;
     seen = recoveries_new();
     recoveries_reset(seen);
     preaccept(N1, x);
@@ -187,6 +188,24 @@ static void a_leader_reports_a_command_that_it_lost_in_a_crash(void **state) {
     TRIED(RIGHT, .conflict = true);
 }
 
+/* y has been committed with x as a dependency, but its leader still has only its own proposal. */
+static void an_old_proposal_does_not_replace_committed_dependencies(void **state) {
+    WRITE(N3, y, EPAXOS_COMMITTED, .at.deps[N1] = 1, WITH_COMMAND);
+    restart(N2);
+    preaccept(N2, y);
+    ask_for_conflicts(N3, x);
+    TRIED(RIGHT, .conflict = false);
+    TRIED(WRONG, .conflict = true, .committed = true);
+}
+
+static void a_question_before_a_restart_does_not_excuse_an_answer_after_it(void **state) {
+    ask_for_conflicts(N3, x);
+    restart(N3);
+    preaccept(N3, y);
+    ask_for_conflicts(N3, x);
+    TRIED(OMITS, .conflict = false);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void) {
@@ -202,6 +221,8 @@ int main(void) {
         TEST(a_weak_dependency_shows_an_execution),
         TEST(a_forgotten_conflict_is_a_possible_conflict_or_a_weak_dependency),
         TEST(a_leader_reports_a_command_that_it_lost_in_a_crash),
+        TEST(an_old_proposal_does_not_replace_committed_dependencies),
+        TEST(a_question_before_a_restart_does_not_excuse_an_answer_after_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
