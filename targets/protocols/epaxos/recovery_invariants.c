@@ -379,7 +379,8 @@ static const char *find_wrong_claim(const struct observer *o, const struct confl
 }
 
 /* The question may have come more than once, so the answer must fit one of its arrivals since the replica's start. A
- * conflict need not be durable yet: the commands and pre-accepts that rule out a fast commit still do so after a crash. */
+ * conflict need not be durable yet: the commands and pre-accepts that rule out a fast commit still do so after a
+ * crash. */
 static void check_conflicts(struct recoveries *s, struct observer *o, uint8_t node, const struct epaxos_message *m) {
     recoveries_observe_input(s, o, node); /* an answer that needs no sync leaves before the step ends */
     struct epaxos_id omitted = {0};
