@@ -38,6 +38,13 @@ CODEC code_command(struct codec *c, struct kv_command *command) {
     for (size_t i = 0; i < command->ops_count && !c->in.failed; i++) code_op(c, &command->ops[i]);
 }
 
+struct kv_command_head kv_command_head(struct bytes command) {
+    struct codec c = codec_reader(command);
+    struct kv_command_head head = {0};
+    code_u64s(&c, &head.session, &head.sequence);
+    return head;
+}
+
 size_t kv_command_encode(const struct kv_command *command, uint8_t *out, size_t capacity) {
     assert(command->ops_count <= KV_OPS_MAX);
     struct codec c = codec_writer(out, capacity);
@@ -63,6 +70,12 @@ bool kv_command_reads_only(const struct kv_command *c) {
 bool kv_command_ends_lease(struct bytes command) {
     struct kv_command c;
     return kv_command_decode(command, &c) && c.ops_count == 1 && c.ops[0].f == KV_EXPIRE;
+}
+
+bool kv_command_acts_each_time(struct bytes command) {
+    struct kv_command c;
+    if (kv_command_head(command).session || !kv_command_decode(command, &c)) return false;
+    return !kv_command_reads_only(&c) && !kv_command_ends_lease(command);
 }
 
 bool kv_row_next(struct bytes *rows, struct kv_row *row) {

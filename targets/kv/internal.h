@@ -186,6 +186,12 @@ static inline bool kv_at_limit(struct kv *kv, enum kv_limit limit, bool is_reach
 
 bool kv_value_equal(const struct kv_value *a, const struct kv_value *b);
 
+/* In codec.c. Reads only the first fields of an encoded command, whose rest may be malformed. */
+struct kv_command_head {
+    uint64_t session, sequence;
+};
+struct kv_command_head kv_command_head(struct bytes command);
+
 /* In primitives.c. */
 void kv_begin_details(struct kv *kv);
 enum kv_status kv_run_primitive(struct kv *kv, const struct kv_entry *target, const struct kv_op *op,

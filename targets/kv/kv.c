@@ -365,6 +365,12 @@ size_t kv_refusal(const struct kv *kv, const struct kv_command *c, uint8_t *out,
     return kv_result_encode(&result, out, capacity);
 }
 
+bool kv_has_passed(const struct kv *kv, struct bytes command) {
+    struct kv_command_head c = kv_command_head(command);
+    const struct kv_session *session = c.session ? kv_session_find(&kv->sessions, c.session) : NULL;
+    return session && c.sequence <= session->sequence;
+}
+
 bool kv_exceeds_quota(struct kv *kv, const struct kv_command *c, uint64_t quota_bytes) {
     if (kv->table.rows_bytes + kv->sessions.results_bytes < quota_bytes) return false;
     const struct kv_session *session = c->session ? kv_session_find(&kv->sessions, c->session) : NULL;

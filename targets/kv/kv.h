@@ -149,6 +149,8 @@ size_t kv_result_encode(const struct kv_result *r, uint8_t *out, size_t capacity
 bool kv_result_decode(struct bytes b, struct kv_result *r);
 bool kv_command_reads_only(const struct kv_command *c); /* all operations are reads */
 bool kv_command_ends_lease(struct bytes command);       /* an EXPIRE, which only replicas propose */
+/* Whether it opens a session, or is a client's write without one. The store cannot recognize a copy of those. */
+bool kv_command_acts_each_time(struct bytes command);
 
 int kv_key_order(struct bytes a, struct bytes b); /* bytewise */
 
@@ -224,6 +226,8 @@ size_t kv_read(struct kv *kv, struct bytes command, uint8_t *out, size_t capacit
 /* Whether kv_read can serve this command. The first command with a primitive must go through the log, so that all
  * replicas start to track versions, leases and changes at the same point. */
 bool kv_can_read(const struct kv *kv, const struct kv_command *c);
+/* Whether the command's session exists, and has executed this command or a later one. */
+bool kv_has_passed(const struct kv *kv, struct bytes command);
 /* Whether the store is full and the command would write a value. Replicas ask before they propose a command, and always
  * apply what is in the log, so they agree with releases that have no quota. */
 bool kv_exceeds_quota(struct kv *kv, const struct kv_command *c, uint64_t quota_bytes);

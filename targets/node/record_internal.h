@@ -8,7 +8,7 @@
 #include "targets/node/record.h"
 
 #define RECORDING_MAGIC UINT64_C(0x0a31636572777268) /* "hrwrec1\n" */
-#define RECORDING_VERSION 6
+#define RECORDING_VERSION 7
 #define RECORDING_VERSION_OLDEST 2 /* It has no members, and up to version 3 there are no turns. */
 
 static inline bool record_is_input(const struct record *r) {

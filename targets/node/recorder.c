@@ -207,7 +207,7 @@ static void write_input(struct recorder *r, struct record *input) {
 int recorder_start(struct recorder *r, const struct config *c, const struct replica_env *env, uint64_t now_ns,
                    struct error *e) {
     if (!r->recording) return replica_start(r->replica, c, env, now_ns, e);
-    uint8_t tail[4 * sizeof(uint32_t) + 1 + MEMBERS_BYTES_MAX];
+    uint8_t tail[4 * sizeof(uint32_t) + 2 + MEMBERS_BYTES_MAX];
     struct writer w = {.data = tail, .capacity = sizeof tail};
     write_u32(&w, c->incarnation);
     members_write(&w, &c->founders);
@@ -215,6 +215,7 @@ int recorder_start(struct recorder *r, const struct config *c, const struct repl
     write_u32(&w, c->quota_bytes);
     write_u32(&w, env->segment_bytes);
     write_u8(&w, c->recording_of_0_4);
+    write_u8(&w, c->recording_of_0_6);
     write_input(
         r, &(struct record){.type = RECORD_START, .now_ns = now_ns, .config = *c, .bytes = bytes_of(tail, w.size)});
     struct replica_env through = interceptor_env(&r->interceptor, env);

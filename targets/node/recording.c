@@ -75,7 +75,7 @@ static bool config_is_sane(const struct config *c) {
 /* Earlier versions end sooner. What they lack stays 0, which gives their behaviour. */
 static bool read_config_tail(struct reader *r, struct record *start) {
     struct config *c = &start->config;
-    c->old_recording = c->recording_of_0_4 = true;
+    c->old_recording = c->recording_of_0_4 = c->recording_of_0_6 = true;
     if (r->offset == r->size) return true;
     c->incarnation = read_u32(r);
     if (!members_read(r, &c->founders) || members_all(&c->founders) >> c->nodes) return false;
@@ -86,6 +86,8 @@ static bool read_config_tail(struct reader *r, struct record *start) {
     start->segment_bytes = read_u32(r);
     if (r->offset == r->size) return !r->failed;
     c->recording_of_0_4 = read_u8(r);
+    if (r->offset == r->size) return !r->failed;
+    c->recording_of_0_6 = read_u8(r);
     return !r->failed && r->offset == r->size;
 }
 

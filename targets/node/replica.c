@@ -37,6 +37,7 @@ struct replica *replica_new(const struct protocol *p, const struct mutant *m, co
     replica_resize(r, c);
     r->fx.backlog = p->orders_all ? &r->backlog : NULL;
     r->fx.hash_received = byzantine_hash_received;
+    r->fx.effect_of_copy = byzantine_effect_of_copy;
     r->kv = kv_new(kv_rules_of(r));
     r->leases.expires_at_failover = kv_rules_of(r)->expire_at_failover;
     kv_set_partial_order(r->kv, !p->orders_all);
@@ -450,10 +451,10 @@ static bool refuse_if_full(struct replica *r, uint64_t token, const struct kv_co
 void replica_take_proposal(struct replica *r, const struct request *request, bool opens_session) {
     struct event ev = {.kind = EVENT_PROPOSE, .now_ns = request->now_ns};
     ev.propose.token = requests_add_proposal(&r->requests, request);
-    if (!ev.propose.token) return;
+    ev.propose.command = request->command;
+    if (!ev.propose.token && !byzantine_must_know_of(r, request)) return;
 
     uint8_t opening[KV_OPENING_BYTES];
-    ev.propose.command = request->command;
     if (opens_session && r->protocol->allows_replica_sessions && r->protocol->allows_replica_sessions(r->state))
         ev.propose.command = kv_next_opening(r->kv, r->config.self, &r->session_counter, opening);
     step(r, &ev);

@@ -1,5 +1,5 @@
 /* What the driver of replica.h does only for a protocol that tolerates Byzantine replicas. It helps the protocol check
- * another replica's snapshot, and answers requests that it has already executed. */
+ * another replica's snapshot or request, and answers requests that it has already executed. */
 #include "targets/node/replica_internal.h"
 
 struct seal byzantine_seal(const struct replica *r, const struct snapshot *s) {
@@ -7,8 +7,17 @@ struct seal byzantine_seal(const struct replica *r, const struct snapshot *s) {
     return (struct seal){(uint32_t)snapshot_size(s), (uint32_t)kv_changes_hash(r->kv)};
 }
 
+static struct replica *replica_of(struct effects *fx) {
+    return (void *)((char *)fx - offsetof(struct replica, fx));
+}
+
+enum copy_effect byzantine_effect_of_copy(struct effects *fx, struct bytes command) {
+    if (kv_command_acts_each_time(command)) return COPY_ACTS_AGAIN;
+    return kv_has_passed(replica_of(fx)->kv, command) ? COPY_RENEWS_SESSION : COPY_DOES_NOTHING;
+}
+
 uint64_t byzantine_hash_received(struct effects *fx, uint64_t offset, struct bytes chunk, struct seal *seal) {
-    struct replica *r = (void *)((char *)fx - offsetof(struct replica, fx));
+    struct replica *r = replica_of(fx);
     assert(offset == 0 || offset == r->receiving.size);
     r->receiving.size = offset;
     buffer_append(&r->receiving, chunk.data, chunk.size);
@@ -20,6 +29,12 @@ uint64_t byzantine_hash_received(struct effects *fx, uint64_t offset, struct byt
     kv_free(trial);
     r->receiving.size = offset;
     return hash;
+}
+
+/* The primary may have admitted it, and then this replica must be able to tell it from an old one. */
+bool byzantine_must_know_of(const struct replica *r, const struct request *request) {
+    return r->protocol->tolerates_byzantine && !r->config.recording_of_0_6 &&
+           kv_command_acts_each_time(request->command);
 }
 
 /* The client compares the answers of several replicas (replies.h), so even a watch is ordered. A client that sends no

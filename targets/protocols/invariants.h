@@ -82,6 +82,8 @@ struct invariants { /* `boot` and the functions after it may be NULL */
     void (*enlist)(struct observer *o, uint8_t node);
     /* Called for each message that reaches a node, which is `input`: after the step's effects, and before `step`. */
     void (*received)(struct observer *o, uint8_t node);
+    /* Called for each request of a client that reaches a node, before its step. Only with tolerates_byzantine. */
+    void (*requested)(struct observer *o, uint8_t node, struct bytes command);
     /* Checks what the leader of `term` believes a member to hold (`matched` in protocol.h). Called after `step`: for
      * all members when the node has begun to lead, and then for the sender of each message. */
     void (*matched)(struct observer *o, uint8_t leader, uint64_t term, uint8_t member, uint64_t index);

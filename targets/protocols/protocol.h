@@ -93,7 +93,7 @@ struct config {
     uint8_t settings[PROTOCOL_SETTINGS_MAX]; /* for each of the protocol's settings, the position of its value */
     /* For the driver: the largest store that is saved whole, and the store's quota. 0 means no limit. */
     uint32_t snapshot_bytes, quota_bytes;
-    bool old_recording, recording_of_0_4; /* see OLD_RECORDING and REPLAYS_0_4 */
+    bool old_recording, recording_of_0_4, recording_of_0_6; /* see OLD_RECORDING, REPLAYS_0_4 and REPLAYS_0_6 */
     /* Whether a replica proposes this command because of its clock, so that others must confirm it. May be NULL. */
     bool (*rests_on_clock)(struct bytes command);
     struct store_limits store; /* for the driver */
@@ -164,8 +164,10 @@ struct event {
         struct {
             uint8_t id;
         } timer;
+        /* Only a protocol with tolerates_byzantine gets the token 0: the driver has refused this request for lack of
+         * room, but other replicas may propose it. */
         struct {
-            uint64_t token;       /* handed back by APPLY or RESPOND; not 0 */
+            uint64_t token;       /* handed back by APPLY or RESPOND */
             struct bytes command; /* may equal another request's, here or elsewhere */
         } propose;
         struct {
@@ -251,6 +253,13 @@ struct effect_set {
 
 /* One call of start or step fills this, and the driver executes the effects in order. The driver owns the memory, and
  * sizes it with the protocol's effects_needed and scratch_needed. */
+/* What a client's command would do to the store if it were a copy of one that has been applied. */
+enum copy_effect {
+    COPY_DOES_NOTHING,   /* it only reads, or its session has expired, or its session shows that it is not a copy */
+    COPY_RENEWS_SESSION, /* its session shows that it is one; the session then counts as used, and outlives others */
+    COPY_ACTS_AGAIN,     /* it opens a session, or writes without one */
+};
+
 struct effects {
     struct effect *items;
     uint32_t count, capacity;
@@ -274,6 +283,8 @@ struct effects {
     /* Returns the state_hash of the snapshot that this last chunk would complete, or 0 if it is malformed, and sets its
      * seal. May be NULL. */
     uint64_t (*hash_received)(struct effects *fx, uint64_t offset, struct bytes chunk, struct seal *seal);
+    /* Asks the store, which has applied the effects of all earlier steps. May be NULL. */
+    enum copy_effect (*effect_of_copy)(struct effects *fx, struct bytes command);
     /* With tolerates_byzantine, a step for a timer may set this. The driver then offers its newest snapshot, although
      * that had keeps_offer. */
     bool renews_offer;
@@ -314,6 +325,8 @@ struct visitor {
 #define RELEASED_BUG(replica, bug) (PLANTED_BUG(replica, bug) || OLD_RECORDING(replica)) /* one that those had */
 /* The same for release 0.4.0 or earlier, which had no admission control. */
 #define REPLAYS_0_4(replica) ((replica)->c.recording_of_0_4)
+/* The same for release 0.6.0 or earlier, whose PBFT took any copy of a request. */
+#define REPLAYS_0_6(replica) ((replica)->c.recording_of_0_6)
 
 /* A planted bug, chosen at run time. */
 struct mutant {

@@ -207,13 +207,17 @@ static void recordings_of_nodes_replay(void **state) {
                  {"recordings-6/zab-n1-2", 159, 0xd644e2763b5034c3},
                  {"recordings-6/zab-n2-1", 591, 0xd644e2763b5034c3},
                  {"recordings-6/chain-n1-2", 340, 0x04f0ee2885502ff5, true},
-                 {"recordings-6/chain-n2-1", 628, 0x04f0ee2885502ff5, true}};
+                 {"recordings-6/chain-n2-1", 628, 0x04f0ee2885502ff5, true},
+                 {"recordings-6-pbft/pbft-n1", 172, 0xb132bcf1e9aba371},
+                 {"recordings-6-pbft/pbft-n2", 162, 0xb132bcf1e9aba371},
+                 {"recordings-6-pbft/pbft-n4", 160, 0xb132bcf1e9aba371}};
     unpack("recordings");
     unpack("recordings-3");
     unpack("recordings-4");
     unpack("recordings-4-bugs");
     unpack("recordings-5");
     unpack("recordings-6");
+    unpack("recordings-6-pbft");
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
         struct replay_report report;
         struct error e = {0};

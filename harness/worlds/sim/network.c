@@ -261,6 +261,7 @@ ALWAYS_INLINE void network_deliver(struct sim *s, uint32_t id, struct sim_node *
     count_message(s, n->id, bytes.size);
     path_take_input(n, f->wait);
     if (f->kind) oracle_input(s->oracle, bytes, f->from, f->incarnation);
+    if (!f->kind && s->slots.rules.equal_replies && s->config.invariants) oracle_request(s->oracle, n->id, bytes);
     if (f->kind && checks_reads(s)) reads_observe_message(&s->reads, n->id, &f->read_note);
     if (!is_client(s, f->from))
         replica_message_of(n->replica, node_clock(n), f->from, f->incarnation, bytes);

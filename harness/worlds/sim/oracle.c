@@ -132,6 +132,10 @@ void oracle_input(struct oracle *o, struct bytes message, uint8_t from, uint32_t
     o->observer.input = message;
 }
 
+void oracle_request(struct oracle *o, uint8_t node, struct bytes command) {
+    if (o->invariants && o->invariants->requested) o->invariants->requested(&o->observer, node, command);
+}
+
 /* Copies at a fixed rate fill any link that is slow enough, but few runs have such a link. So this checks the rate.
  * With the doubling timeout of chunks.h, COPIES copies take three times HEARTBEATS_MIN. */
 NEVER_INLINE static void check_repeats(struct oracle *o, uint8_t node, const struct effect *e) {

@@ -406,6 +406,7 @@ void oracle_boot(struct oracle *o, uint8_t node, const struct durable *d);
 void oracle_crash(struct oracle *o, uint8_t node); /* the next boot shows which unsynced writes survived */
 /* Call before the step that handles a message, with the place and incarnation of its sender. */
 void oracle_input(struct oracle *o, struct bytes message, uint8_t from, uint32_t incarnation);
+void oracle_request(struct oracle *o, uint8_t node, struct bytes command); /* the same for a client's request */
 /* Call when the node executes an effect. For a SEND, call when the message actually leaves the node. */
 void oracle_effect(struct oracle *o, uint8_t node, const struct effect *e);
 void oracle_durable(struct oracle *o, uint8_t node, uint64_t written);

@@ -125,14 +125,19 @@ void pbft_propose(struct pbft *p, struct effects *fx) {
 /* The primary is free to choose only beyond the batches that its view has taken over.
  *
  * A faulty one can make the replica store and vote for one batch for each number of the window. It can send others
- * another batch, leave gaps, or leave out requests; suspicion.c then ends its view. It can also order an old request
- * again. That changes no data, because a write has a session. But each copy of an opening takes a session, and
- * thousands of them between two writes of a client expire that client's. */
-static void on_pre_prepare(struct pbft *p, struct pbft_slot *s, const struct pbft_message *m) {
+ * another batch, leave gaps, or leave out requests; suspicion.c then ends its view. requests.c says which old
+ * requests it can order again. */
+static void on_pre_prepare(struct pbft *p, struct pbft_slot *s, const struct pbft_message *m, struct effects *fx) {
     bool is_taken_over = m->sequence <= p->meta.top && !PLANTED_BUG(p, proposal_below_top);
     if (!p->meta.active || is_taken_over || !pbft_requests_are_witnessed(p, m->data)) return;
-    if (PLANTED_BUG(p, accepts_second_proposal) && s->accepted != m->digest) s->accepted = 0;
-    if (!s->accepted) s->proposed = m->digest;
+    if (s->accepted && !(PLANTED_BUG(p, accepts_second_proposal) && s->accepted != m->digest)) return;
+    if (s->committed != m->digest && !pbft_requests_admit_copies(p, m->data, fx)) {
+        /* A correct primary cannot take the batch back. So wait for it, and end the view if no evidence comes. */
+        if (m->sequence > p->assigned) p->assigned = m->sequence;
+        return;
+    }
+    s->accepted = 0;
+    s->proposed = m->digest;
 }
 
 /* PREPARE, COMMIT, EXECUTED: a faulty sender has one vote of each kind in a slot of the window, and each step needs a
@@ -142,7 +147,7 @@ void pbft_agreement_on_message(struct pbft *p, uint8_t from, const struct pbft_m
     bool is_vote = m->kind != PBFT_EXECUTED && m->kind != PBFT_BATCH;
     struct pbft_slot *s = is_vote && m->view != p->meta.view ? NULL : pbft_log_slot(p, m->sequence);
     if (!s) return;
-    if (m->kind == PBFT_PRE_PREPARE) on_pre_prepare(p, s, m);
+    if (m->kind == PBFT_PRE_PREPARE) on_pre_prepare(p, s, m, fx);
     if (m->kind == PBFT_PRE_PREPARE || m->kind == PBFT_PREPARE) s->prepares.of[from] = m->digest;
     if (m->kind == PBFT_COMMIT) s->commits.of[from] = m->digest;
     if (m->kind == PBFT_EXECUTED) s->executions.of[from] = m->digest;
@@ -165,6 +170,7 @@ static void execute_batch(struct pbft *p, struct bytes batch, struct effects *fx
     struct entry e = {.index = p->executed, .kind = batch.size ? ENTRY_COMMAND : ENTRY_NOOP};
     if (!batch.size) effect_apply(&e, 0, fx);
     while (pbft_batch_next(&batch, &e.payload)) effect_apply(&e, pbft_requests_on_executed(p, e.payload), fx);
+    if (p->executed == p->inherited) p->requests.next = 0; /* the primary has held back the guarded requests */
     p->last_batch_ns = p->executed_ns = p->suspicion.progress_ns = p->now;
 }
 

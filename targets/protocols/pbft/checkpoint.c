@@ -65,7 +65,7 @@ void pbft_checkpoint_on_durable(struct pbft *p, const struct event *ev, struct e
     if (ev->kind == EVENT_SNAPSHOT_INSTALLED) {
         p->executed = ev->snapshot.index;
         p->executed_ns = p->suspicion.progress_ns = p->now;
-        pbft_requests_give_up(p, UINT64_MAX, fx); /* the checkpoint may include them */
+        pbft_requests_forget(p, fx); /* the checkpoint may include them */
     }
     p->checkpointing = p->installing = false;
     pbft_checkpoint_add(p, ev->snapshot.index, ev->snapshot.state_hash, ev->snapshot.seal, fx);

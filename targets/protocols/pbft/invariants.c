@@ -19,9 +19,12 @@
  * 7. So correct replicas execute the same batches in the same order.
  *    Checked by `one committed batch a sequence number`, `executed means committed`.
  * 8. A client takes a result only from f + 1 replicas, which include a correct one.
- *    Checked by `reply certificate`. */
+ *    Checked by `reply certificate`.
+ * 9. A faulty replica cannot make a request without a session take effect again (requests.c; harrow's own rule).
+ *    Checked by `old requests are refused`. */
 #include <stdlib.h>
 
+#include "targets/kv/kv.h"
 #include "targets/protocols/invariants.h"
 #include "targets/protocols/pbft/pbft.h"
 
@@ -39,6 +42,7 @@ enum fact {
     LAST_ACCEPTED, /* -> the last view in which any node has accepted the batch */
     REPORTED,      /* -> the view that the node has named in its P */
     SEAL,          /* -> that of the checkpoint */
+    OLD_REQUEST,   /* -> whether the node has executed it, and no client or correct replica has sent it since */
 };
 
 struct write {
@@ -94,6 +98,14 @@ static bool is_quorum(const struct observer *o, uint64_t nodes) {
     return 2 * mask_count((uint32_t)nodes) > o->nodes + byzantine_max(o->protocol, o->nodes);
 }
 
+static void set_old(struct observer *o, uint8_t node, struct bytes command, bool is_old) {
+    if (kv_command_acts_each_time(command)) *put(o, key_of(OLD_REQUEST, node, 0, 0, pbft_digest(command))) = is_old;
+}
+
+static void requested(struct observer *o, uint8_t node, struct bytes command) {
+    set_old(o, node, command, false);
+}
+
 static void received(struct observer *o, uint8_t node) {
     struct pbft_message m;
     if (!o->input.size || o->input.data[0] == PBFT_STATUS || !pbft_message_decode(o->input, &m)) return;
@@ -102,6 +114,8 @@ static void received(struct observer *o, uint8_t node) {
         *put(o, key_of(GOT_PREPARE, node, m.view, m.sequence, m.digest)) |= sender;
     if (m.kind == PBFT_COMMIT) *put(o, key_of(GOT_COMMIT, node, m.view, m.sequence, m.digest)) |= sender;
     if (m.kind == PBFT_EXECUTED) *put(o, key_of(GOT_EXECUTED, node, 0, m.sequence, m.digest)) |= sender;
+    if (m.kind == PBFT_REQUEST && !(sender & o->faulty))
+        for (struct bytes command; pbft_batch_next(&m.data, &command);) set_old(o, node, command, false);
 }
 
 static void note_durable(struct observer *o, uint8_t node, uint64_t view, const struct pbft_record *r) {
@@ -193,6 +207,19 @@ static void check_vote(struct observer *o, uint8_t node, uint64_t view, const st
                          node + 1u, U(r->sequence), U(view), mask_count((uint32_t)prepares), o->nodes);
 }
 
+/* Only the first correct replica that takes a batch needs a reason of its own. The others may follow its vote. */
+static void check_requests(struct observer *o, uint8_t node, const struct pbft_record *r) {
+    if (get(o, key_of(LAST_ACCEPTED, ANY, 0, r->sequence, r->digest))) return;
+    if (mask_count(faulty(o)) > byzantine_max(o->protocol, o->nodes)) return;
+    received(o, node);
+    for (struct bytes batch = r->batch, command; pbft_batch_next(&batch, &command);)
+        if (get(o, key_of(OLD_REQUEST, node, 0, 0, pbft_digest(command))))
+            invariant_broken(o, "old requests are refused",
+                             "n%u took a request without a session for sequence number %llu, although it has executed "
+                             "that request, and only a faulty replica has sent it since",
+                             node + 1u, U(r->sequence));
+}
+
 static void check_seal(struct observer *o, uint8_t node, struct bytes data) {
     struct pbft_checkpoints seals;
     memcpy(&seals, data.data, sizeof seals);
@@ -209,6 +236,7 @@ static void on_append(struct observer *o, uint8_t node, const struct effect *e) 
     struct pbft_record r;
     if (!pbft_record_decode(e->bytes, &r)) return;
     if (r.sequence == 0) check_seal(o, node, r.batch);
+    if (r.sequence != 0 && r.type == PBFT_STORED && faulty(o)) check_requests(o, node, &r);
     if (r.type == PBFT_STORED) return;
     received(o, node); /* the simulator calls it only after the effects */
     (r.type == PBFT_COMMITTED ? check_committed : check_vote)(o, node, e->term, &r);
@@ -281,6 +309,7 @@ static void effect(struct observer *o, uint8_t node, const struct effect *e) {
     if (e->kind == EFFECT_APPEND) on_append(o, node, e);
     if (e->kind == EFFECT_SEND) on_send(o, node, e);
     if (e->kind == EFFECT_META) on_meta(o, node, e->bytes);
+    if (e->kind == EFFECT_APPLY) set_old(o, node, e->bytes, true);
     if (e->kind == EFFECT_APPLY && !outcome_of(o, e->index)->committed)
         invariant_broken(o, "executed means committed", "n%u executed sequence number %llu, which is not committed",
                          node + 1u, U(e->index));
@@ -342,5 +371,6 @@ const struct invariants pbft_invariants = {.create = create,
                                            .effect = effect,
                                            .durable = durable,
                                            .received = received,
+                                           .requested = requested,
                                            .committed = committed,
                                            .ignored = {1u << EFFECT_TIMER, 1u << PBFT_STATUS}};

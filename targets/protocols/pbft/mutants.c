@@ -63,5 +63,8 @@ const struct mutant pbft_mutants[] = {
      PAPER "state transfer", .rules = BROKEN(retries_same_source)},
     {"pbft/backup-proposes", "B24", NULL, "accepts a pre-prepare from a replica that is not the primary",
      PAPER "normal case", .client_visible = true, .rules = BROKEN(anyone_proposes)},
+    {"pbft/old-openings", "B25", "anything",
+     "orders an old request again on the word of one replica, so copies of openings expire the clients' sessions",
+     "harrow 0.6.0", .rules = BROKEN(trusts_copies)},
     {.id = NULL},
 };

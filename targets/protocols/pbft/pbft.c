@@ -132,6 +132,7 @@ static void start(void *state, const struct config *c, const struct durable *d, 
         effect_add(fx, EFFECT_FATAL)->reason = "the data needs its earlier --snapshot-entries and --message-bytes";
         return;
     }
+    p->inherited = p->assigned;
     if (!d->meta.size) pbft_write_meta(p, fx);
     if (p->executed > p->meta.checkpoints.latest || p->executed > p->seals.latest)
         pbft_checkpoint_add(p, p->executed, fx->snapshot_hash, fx->snapshot_seal, fx);
@@ -230,12 +231,16 @@ static uint32_t scratch_needed(const struct config *c) {
  *|
  *| A faulty replica cannot change a result or stop the service, but it can slow the service down. As the primary, it
  *| can delay each request by 16 election timeouts. It can also force a view change that often, delay a transfer of the
- *| state by an election timeout for each chunk, and repeat old requests. Those change no data, but open sessions, which
- *| can expire others. [`process.lie`](../guides/byzantine.md) tests this.
+ *| state by an election timeout for each chunk, and add load by repeating old reads.
+ *| [`process.lie`](../guides/byzantine.md) tests this.
  *|
- *| Replicas of release 0.5.0 do not tolerate all lies, so count them as faulty if a node may lie. An upgraded replica
- *| checks all of a checkpoint that it fetches, unless f + 1 others are of that release. With fewer, only upgraded
- *| replicas can vouch for a checkpoint, so one that is far behind needs f + 1 of them to be up.
+ *| A faulty replica cannot expire sessions by repeating old requests. Replicas order the opening of a session, or a
+ *| write without one, only while a correct replica has it from its client and is waiting for it. So such a request must
+ *| reach f + 1 replicas. If it reaches only the primary, and its client gives up, the view changes.
+ *|
+ *| Replicas of releases 0.5.0 and 0.6.0 do not tolerate all lies, so count them as faulty if a node may lie. An
+ *| upgraded replica checks all of a checkpoint that it fetches, unless f + 1 others are of release 0.5.0. With fewer,
+ *| only replicas of later releases can vouch for a checkpoint, so one that is far behind needs f + 1 of them to be up.
  *|
  *| Channels and requests are assumed to be authentic, as they are in the simulator. `harrow node` does not authenticate
  *| them, its digests are not cryptographic, and `harrow kv` learns the protocol from the first node that answers. So

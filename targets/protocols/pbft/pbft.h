@@ -80,6 +80,8 @@ static inline uint64_t pbft_digest(struct bytes b) { /* never 0 */
     return payload_checksum(b);
 }
 
+bool pbft_batch_next(struct bytes *batch, struct bytes *command); /* consumes one request; false at the end */
+
 /* An element of the set Q, and of P unless `prepared` is 0: the last views in which a batch reached these states. */
 struct pbft_claim {
     uint64_t sequence, digest, pre_prepared, prepared;
@@ -122,7 +124,7 @@ struct pbft_rules { /* the planted bugs of mutants.c; all false in correct code 
         takes_first_prepared, hasty_null, trusts_one_peer, stable_alone;
     bool ignores_seal_hash, keeps_future_report, unlimited_relays, unpaced_transfer;
     bool proposal_below_top, ignores_same_view_conflict, restart_loses_prepared, skips_witnesses, skips_acks,
-        follows_one_peer, retries_same_source, anyone_proposes;
+        follows_one_peer, retries_same_source, anyone_proposes, trusts_copies;
 };
 
 extern const struct protocol pbft_protocol;

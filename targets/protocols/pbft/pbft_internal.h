@@ -12,6 +12,8 @@ enum {
     FETCHED_BATCHES_MAX = 8,     /* the missing ones that a heartbeat asks for */
     EXECUTED_EFFECTS_MAX = 4096, /* then execution continues in another step */
     REQUEST_BUCKETS = 1024,
+    REFUSED_BUCKETS = 1024,
+    REFUSED_WAYS = 16, /* four times the average, with the 4,096 clients of the largest test */
 };
 
 struct version {                             /* a batch that was proposed for a sequence number */
@@ -42,8 +44,12 @@ struct waiting_request {
     uint64_t since_ns, relayed_ns;
     uint16_t witnesses; /* see requests.c */
     uint8_t sender;     /* the replica in whose share it is, or NODE_NONE */
-    bool was_relayed;
-    uint32_t cost; /* how much of that share it takes */
+    bool was_relayed, is_guarded;
+    bool is_carried_over; /* its client has not sent it in this view */
+    uint32_t cost;        /* how much of that share it takes */
+};
+struct refused_request { /* a guarded one for which the replica had no room; see requests.c */
+    uint64_t digest, ordered;
 };
 struct request_queue {
     struct log log;                /* of their commands */
@@ -53,6 +59,9 @@ struct request_queue {
     uint32_t count;
     uint32_t shares[NODES_MAX]; /* the cost of the requests that are here only on the word of each replica */
     uint64_t overtaken_ns;      /* when it last dropped a request that the primary had put off; or 0 */
+    uint32_t renewals;          /* the copies without witnesses that it has accepted in this view */
+    struct refused_request refused[REFUSED_BUCKETS][REFUSED_WAYS]; /* newest first; unused ones are 0 */
+    bool has_refused;                                              /* any at all */
 };
 
 struct pbft_peer { /* this replica is one, too, but has no status */
@@ -81,6 +90,7 @@ struct pbft {
     struct pbft_checkpoints seals; /* as in struct pbft_holdings */
     uint64_t seals_record;         /* the index of the record that has them */
     uint64_t assigned, executed;   /* the last sequence number in use in this view, and the last one executed */
+    uint64_t inherited;            /* `assigned` when the view or this process started */
     bool last_batch_was_large;
     struct pbft_slot *slots; /* a ring of L */
     uint8_t *batches;
@@ -140,7 +150,6 @@ extern const char *const pbft_message_names[MESSAGE_KINDS_MAX];
 bool pbft_message_lay_out(struct bytes b, uint8_t nodes, struct message_layout *out);
 size_t pbft_message_describe(struct bytes message, char *out, size_t capacity);
 bool pbft_has_batch(uint8_t kind);
-bool pbft_batch_next(struct bytes *batch, struct bytes *command); /* consumes one request; false at the end */
 
 /* message_log.c */
 struct pbft_slot *pbft_log_find(const struct pbft *p, uint64_t sequence); /* or NULL; may be below the window */
@@ -157,12 +166,14 @@ bool pbft_log_recover(struct pbft *p, const struct durable *d);
 /* requests.c */
 void pbft_requests_on_propose(struct pbft *p, uint64_t token, struct bytes command, struct effects *fx);
 void pbft_requests_on_relay(struct pbft *p, uint8_t from, struct bytes batch, struct effects *fx);
+void pbft_requests_on_view_change(struct pbft *p);
 void pbft_requests_on_tick(struct pbft *p, struct effects *fx);
 struct bytes pbft_requests_next_batch(struct pbft *p, struct effects *fx); /* empty if none waits */
 bool pbft_requests_are_witnessed(const struct pbft *p, struct bytes batch);
+bool pbft_requests_admit_copies(struct pbft *p, struct bytes batch, struct effects *fx);
 void pbft_requests_on_ordered(struct pbft *p, struct bytes batch);
 uint64_t pbft_requests_on_executed(struct pbft *p, struct bytes command); /* returns its token, or 0 */
-void pbft_requests_give_up(struct pbft *p, uint64_t before_ns, struct effects *fx);
+void pbft_requests_forget(struct pbft *p, struct effects *fx);            /* all of them */
 const struct waiting_request *pbft_requests_oldest(const struct pbft *p); /* that the primary must order; or NULL */
 
 /* agreement.c */

@@ -50,7 +50,7 @@ static void acknowledge(struct pbft *p, uint8_t to, struct effects *fx) {
 
 void pbft_view_start(struct pbft *p, uint64_t top, struct effects *fx) {
     p->meta.active = true;
-    p->meta.top = p->assigned = top;
+    p->meta.top = p->inherited = p->assigned = top;
     p->requests.next = 0;
     pbft_write_meta(p, fx);
     pbft_suspicion_reset(p);
@@ -160,6 +160,7 @@ void pbft_view_change_begin(struct pbft *p, uint64_t view, struct effects *fx) {
     p->new_view = (struct votes){0};
     p->view_checkpoint = 0;
     renew_reports(p);
+    pbft_requests_on_view_change(p);
     for (struct pbft_slot *s = p->slots; s < p->slots + p->window; s++) {
         s->proposed = s->accepted = s->fetch_ns = 0;
         if (!PLANTED_BUG(p, keeps_old_votes)) s->prepares = s->commits = (struct votes){0};

@@ -202,13 +202,17 @@ static struct node *leader(struct cluster *c) {
     return NULL;
 }
 
-/* Hands commands to a node, without waiting for anything. */
+/* Hands commands to a node, or to all if they may lie, without waiting for anything. */
 static uint64_t proposes(struct node *n, const struct kv_op *ops, uint8_t count) {
     static uint64_t token;
     struct kv_command c = {.sequence = n->cluster->byzantine ? token | KV_SEQUENCE_TAGGED : 0, .ops_count = count};
     uint8_t bytes[512];
     memcpy(c.ops, ops, count * sizeof *ops);
-    replica_request(n->replica, clock_of(n), ++token, bytes_of(bytes, kv_command_encode(&c, bytes, sizeof bytes)));
+    struct bytes command = bytes_of(bytes, kv_command_encode(&c, bytes, sizeof bytes));
+    token++;
+    for (struct node *to = n->cluster->node; to < n->cluster->node + n->cluster->nodes; to++)
+        if (to == n || (n->cluster->byzantine && replica_running(to->replica)))
+            replica_request(to->replica, clock_of(to), token, command);
     return token;
 }
 

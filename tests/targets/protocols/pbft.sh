@@ -33,6 +33,9 @@ expect_says "beside five nodes of Raft, PBFT gets seven" "$out" '5 for raft, 7 f
 run compare "${short[@]}" --set nodes=5
 expect_none "unless the user sets the size" "$(grep '7 for pbft' out.txt || true)"
 
+run run overload --target pbft --seed 1 --no-report
+expect_said "under overload, backups accept openings that only the primary has admitted" 0 'throughput_recovers +valid'
+
 with_twins() { # their number, arguments of process.twin, options
     echo "return { nodes = 4, twins = $1, time = 4, min_ops = 50, workload = register { rate = 50, keys = 2 },
       checks = { linearizable(), param('in_fault', false) and available { within = 2, during = true } or nil },

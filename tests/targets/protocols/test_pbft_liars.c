@@ -160,12 +160,15 @@ static void run(struct cluster *c, uint32_t ms) {
     }
 }
 
-static void request(struct cluster *c, uint32_t receivers, uint64_t number, struct kv_op op) {
+static void send_command(struct cluster *c, uint32_t receivers, uint64_t number, struct kv_command command) {
     uint8_t bytes[CHUNK_BYTES];
-    struct kv_command command = {.sequence = KV_SEQUENCE_TAGGED | number, .ops_count = 1, .ops = {op}};
     size_t size = kv_command_encode(&command, bytes, sizeof bytes);
     EACH_PLACE(i, receivers & ~c->isolated)
         replica_request(c->hosts[i].replica, c->now_ns, number, bytes_of(bytes, size));
+}
+
+static void request(struct cluster *c, uint32_t receivers, uint64_t number, struct kv_op op) {
+    send_command(c, receivers, number, (struct kv_command){.sequence = KV_SEQUENCE_TAGGED | number, 1, {op}});
 }
 
 static bool is_answered(const struct cluster *c) {
@@ -433,11 +436,13 @@ static void a_busy_primary_cannot_ignore_one_client(void **state) {
     cluster_free(c);
 }
 
-/* Posts a PRE_PREPARE of one command for the sequence number 1, and returns the digest of that batch. */
+/* Posts a PRE_PREPARE of one command for the sequence number 1, and returns the digest of that batch. A client's
+ * command gets a session, so that the backups need no copy of their own. */
 static uint64_t propose(struct cluster *c, uint8_t from, uint32_t receivers, uint64_t view, struct kv_op op) {
     uint8_t command[64], batch[80];
     struct writer w = {.data = batch, .capacity = sizeof batch};
-    size_t size = kv_command_encode(&(struct kv_command){.ops_count = 1, .ops = {op}}, command, sizeof command);
+    struct kv_command proposed = {.session = op.f != KV_EXPIRE, .ops_count = 1, .ops = {op}};
+    size_t size = kv_command_encode(&proposed, command, sizeof command);
     write_bytes(&w, bytes_of(command, size));
     struct pbft_message m = {PBFT_PRE_PREPARE, .view = view, .sequence = 1, .data = bytes_of(batch, w.size)};
     m.digest = pbft_digest(m.data);
@@ -572,6 +577,147 @@ static void seals_survive_a_restart(void **state) {
     cluster_free(c);
 }
 
+static struct kv_command opening(uint64_t nonce) {
+    return (struct kv_command){.sequence = KV_SEQUENCE_TAGGED | nonce};
+}
+
+/* Sends a command once. Returns the result of n2, which must come in time. */
+static struct kv_result ask(struct cluster *c, uint32_t receivers, struct kv_command command) {
+    struct kv_result result;
+    c->watched = ++c->requests;
+    send_command(c, receivers, c->watched, command);
+    run(c, TIMEOUT_MS);
+    assert_true(c->hosts[N2].answered == c->watched);
+    assert_true(kv_result_decode(bytes_of(c->hosts[N2].answer.data, c->hosts[N2].answer.size), &result));
+    return result;
+}
+
+/* Posts the message to all other replicas, with a batch that has this command so many times. */
+static void post_copies(struct cluster *c, uint8_t from, struct pbft_message m, struct kv_command command, int copies) {
+    uint8_t bytes[64], batch[CHUNK_BYTES];
+    struct writer w = {.data = batch, .capacity = sizeof batch};
+    while (copies-- > 0) write_bytes(&w, bytes_of(bytes, kv_command_encode(&command, bytes, sizeof bytes)));
+    m.view = 1;
+    m.data = bytes_of(batch, w.size);
+    m.digest = pbft_digest(m.data);
+    EACH_PLACE(to, mask_of_first(NODES) & ~(1u << from)) post(c, from, (uint8_t)to, m);
+    run(c, 5);
+}
+
+enum old_request { OPENING, WRITE_WITHOUT_SESSION, WRITE_IN_SESSION, OLD_REQUESTS };
+
+/* All three requests are executed. Then the liar passes one on, as the primary n1 or as a backup, up to 1,000 times.
+ * Returns how often that is executed. */
+static uint64_t count_executed_copies(const char *bug, uint8_t liar, enum old_request which) {
+    const struct kv_command old[] = {
+        opening(1), {0, KV_SEQUENCE_TAGGED, 1, {write_of("v")}}, {1, 1, 1, {write_of("v")}}};
+    struct cluster *c = cluster_new(bug);
+    for (int i = 0; i < OLD_REQUESTS; i++) assert_int_equal(ask(c, mask_of_first(NODES), old[i]).status, KV_OK);
+    c->isolated = 1u << liar;
+
+    uint64_t copies = 0;
+    for (; copies < 1000 && probe_of(c, N2).applied_index == OLD_REQUESTS + copies; copies++) {
+        struct pbft_message m = {liar == N1 ? PBFT_PRE_PREPARE : PBFT_REQUEST, .sequence = OLD_REQUESTS + copies + 1};
+        post_copies(c, liar, m, old[which], 1);
+    }
+    copies = probe_of(c, N2).applied_index - OLD_REQUESTS;
+    assert_true(is_served(c, write_of("later"), 10));
+    assert_true(liar == N1 || probe_of(c, N2).term == 1);
+    cluster_free(c);
+    return copies;
+}
+
+static void a_backup_cannot_repeat_old_requests(void **state) {
+    for (enum old_request which = 0; which < OLD_REQUESTS; which++)
+        assert_int_equal(count_executed_copies(NULL, N4, which), 0);
+    assert_int_equal(count_executed_copies("pbft/old-openings", N4, OPENING), 1000);
+}
+
+static void a_primary_cannot_repeat_old_requests_or_renew_many_sessions(void **state) {
+    assert_int_equal(count_executed_copies(NULL, N1, OPENING), 0);
+    assert_int_equal(count_executed_copies(NULL, N1, WRITE_WITHOUT_SESSION), 0);
+    assert_int_equal(count_executed_copies(NULL, N1, WRITE_IN_SESSION), 512);
+    assert_int_equal(count_executed_copies("pbft/old-openings", N1, OPENING), 1000);
+}
+
+/* The sequence number 1 stays open, so the backups go on waiting for the opening. */
+static void a_primary_can_order_a_waiting_opening_only_once(void **state) {
+    struct cluster *c = cluster_new(NULL);
+    c->isolated = 1u << N1;
+    send_command(c, mask_of_first(NODES), 1, opening(1));
+    post_copies(c, N1, (struct pbft_message){PBFT_PRE_PREPARE, .sequence = 2}, opening(1), 2);
+    assert_int_equal(probe_of(c, N2).last_index, 0);
+    post_copies(c, N1, (struct pbft_message){PBFT_PRE_PREPARE, .sequence = 2}, opening(1), 1);
+    assert_int_equal(probe_of(c, N2).last_index, 2);
+    post_copies(c, N1, (struct pbft_message){PBFT_PRE_PREPARE, .sequence = 3}, opening(1), 1);
+    assert_int_equal(probe_of(c, N2).last_index, 2);
+    cluster_free(c);
+}
+
+static void an_opening_needs_to_reach_only_two_replicas(void **state) {
+    struct cluster *c = cluster_new(NULL);
+    assert_int_equal(ask(c, 1u << N1 | 1u << N2, opening(1)).session, 1);
+    assert_int_equal(ask(c, 1u << N2 | 1u << N3, opening(2)).session, 2);
+    assert_int_equal(probe_of(c, N2).term, 1);
+    cluster_free(c);
+}
+
+static void openings_that_reach_one_replica_each_cost_one_view_change(void **state) {
+    struct cluster *c = cluster_new(NULL);
+    for (uint8_t i = 0; i < NODES; i++) send_command(c, 1u << i, ++c->requests, opening(i));
+    run(c, 20 * TIMEOUT_MS);
+    assert_int_equal(probe_of(c, N2).term, 2);
+    assert_int_equal(ask(c, mask_of_first(NODES), opening(NODES)).session, 1);
+    cluster_free(c);
+}
+
+static bool n1_proposes_nothing(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message *m) {
+    return from != N1 || m->kind != PBFT_PRE_PREPARE;
+}
+
+static void a_primary_cannot_ignore_openings(void **state) {
+    struct cluster *c = cluster_new(NULL);
+    c->censor = n1_proposes_nothing;
+    c->watched = ++c->requests;
+    send_command(c, mask_of_first(NODES), c->watched, opening(1));
+    run(c, 5 * TIMEOUT_MS);
+    assert_true(is_answered(c));
+    cluster_free(c);
+}
+
+static bool records_all(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message *m) {
+    buffer_reserve(&c->scratch, m->data.size + 128);
+    uint8_t *at = c->scratch.data + c->scratch.size;
+    uint32_t size = (uint32_t)pbft_message_encode(m, at + sizeof size, m->data.size + 128 - sizeof size);
+    memcpy(at, &size, sizeof size);
+    c->scratch.size += sizeof size + size;
+    return true;
+}
+
+/* The past has checkpoints, a transfer and a view change. n1 repeats all its messages, and relays all its batches. */
+static void no_old_message_changes_the_state_or_the_view(void **state) {
+    struct cluster *c = with_n4_behind(NULL, records_all);
+    assert_int_equal(ask(c, mask_of_first(NODES), opening(0)).session, 1);
+    run(c, 2000);
+    c->isolated = 1u << N1;
+    assert_true(is_served(c, write_of("last"), 10));
+    run(c, 100);
+    c->censor = NULL;
+
+    uint64_t hash = replica_state_hash(c->hosts[N2].replica);
+    struct pbft_message m;
+    for (struct bytes all = bytes_of(c->scratch.data, c->scratch.size), one; pbft_batch_next(&all, &one);) {
+        assert_true(pbft_message_decode(one, &m));
+        for (uint8_t to = N2; to < NODES; to++) post(c, N1, to, m);
+        if (m.kind == PBFT_PRE_PREPARE) post(c, N1, N2, (struct pbft_message){PBFT_REQUEST, .view = 2, .data = m.data});
+    }
+    while (c->first < c->count) run(c, 1);
+    assert_true(replica_state_hash(c->hosts[N2].replica) == hash);
+    assert_int_equal(ask(c, mask_of_first(NODES), opening(UINT32_MAX)).session, 2);
+    assert_int_equal(probe_of(c, N2).term, 2);
+    cluster_free(c);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_checkpoint_with_a_false_history_is_refused),
@@ -589,6 +735,13 @@ int main(void) {
         cmocka_unit_test(a_false_claim_cannot_replace_an_executed_batch),
         cmocka_unit_test(a_report_that_only_the_primary_has_is_not_used),
         cmocka_unit_test(seals_survive_a_restart),
+        cmocka_unit_test(a_backup_cannot_repeat_old_requests),
+        cmocka_unit_test(a_primary_cannot_repeat_old_requests_or_renew_many_sessions),
+        cmocka_unit_test(a_primary_can_order_a_waiting_opening_only_once),
+        cmocka_unit_test(an_opening_needs_to_reach_only_two_replicas),
+        cmocka_unit_test(openings_that_reach_one_replica_each_cost_one_view_change),
+        cmocka_unit_test(a_primary_cannot_ignore_openings),
+        cmocka_unit_test(no_old_message_changes_the_state_or_the_view),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

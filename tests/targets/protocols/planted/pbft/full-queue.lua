@@ -1,5 +1,5 @@
 -- pbft/full-queue fails majority_serves.
--- harrow: --target pbft --seed 1433 --time 12
+-- harrow: --target pbft --seed 4 --time 12
 local scenario = (function()
 return {
   nodes = 4, time = 27, settle = 42, min_ops = 1, stable = true,
