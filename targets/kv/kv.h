@@ -239,6 +239,8 @@ struct kv_lease {
 };
 const struct kv_lease *kv_leases(const struct kv *kv, uint32_t *count);
 uint64_t kv_leases_stamp(const struct kv *kv); /* the newest stamp of any lease */
+/* Whether this is an EXPIRE of a lease that has ended or was renewed since. No stamp is given twice, so that lasts. */
+bool kv_expiry_is_outdated(const struct kv *kv, struct bytes command);
 
 /* Tracks when the store's leases expire, on the leader's clock. The leader then proposes a command that ends the lease,
  * and the order in the log decides whether a renewal came first. A new leader restarts all countdowns, so a lease may

@@ -112,6 +112,13 @@ static const struct kv_lease *lease_of(const struct kv *kv, uint64_t stamp) {
     return NULL;
 }
 
+bool kv_expiry_is_outdated(const struct kv *kv, struct bytes command) {
+    struct kv_command c;
+    if (!kv_command_ends_lease(command) || !kv_command_decode(command, &c) || c.session) return false;
+    uint64_t stamp = (uint64_t)c.ops[0].value.counter;
+    return stamp && stamp <= kv->leases.stamp_last && !lease_of(kv, stamp);
+}
+
 size_t lease_clock_expire(struct lease_clock *l, const struct kv *kv, uint64_t now_ns, uint8_t *out, size_t capacity) {
     for (uint32_t i = 0; i < l->count; i++) {
         if (l->items[i].due_ns > now_ns) continue;

@@ -38,6 +38,7 @@ struct replica *replica_new(const struct protocol *p, const struct mutant *m, co
     r->fx.backlog = p->orders_all ? &r->backlog : NULL;
     r->fx.hash_received = byzantine_hash_received;
     r->fx.effect_of_copy = byzantine_effect_of_copy;
+    r->fx.is_outdated = byzantine_is_outdated;
     r->kv = kv_new(kv_rules_of(r));
     r->leases.expires_at_failover = kv_rules_of(r)->expire_at_failover;
     kv_set_partial_order(r->kv, !p->orders_all);

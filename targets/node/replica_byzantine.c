@@ -16,6 +16,10 @@ enum copy_effect byzantine_effect_of_copy(struct effects *fx, struct bytes comma
     return kv_has_passed(replica_of(fx)->kv, command) ? COPY_RENEWS_SESSION : COPY_DOES_NOTHING;
 }
 
+bool byzantine_is_outdated(struct effects *fx, struct bytes command) {
+    return kv_expiry_is_outdated(replica_of(fx)->kv, command);
+}
+
 uint64_t byzantine_hash_received(struct effects *fx, uint64_t offset, struct bytes chunk, struct seal *seal) {
     struct replica *r = replica_of(fx);
     assert(offset == 0 || offset == r->receiving.size);

@@ -75,8 +75,9 @@ void replica_take_proposal(struct replica *r, const struct request *request, boo
 struct seal byzantine_seal(const struct replica *r, const struct snapshot *s);
 /* The hash_received of struct effects. */
 uint64_t byzantine_hash_received(struct effects *fx, uint64_t offset, struct bytes chunk, struct seal *seal);
-/* Its effect_of_copy. */
+/* Its effect_of_copy and is_outdated. */
 enum copy_effect byzantine_effect_of_copy(struct effects *fx, struct bytes command);
+bool byzantine_is_outdated(struct effects *fx, struct bytes command);
 /* Whether the protocol gets this request although it was not admitted. Its token is then 0. */
 bool byzantine_must_know_of(const struct replica *r, const struct request *request);
 void byzantine_take_request(struct replica *r, const struct request *request);

@@ -283,8 +283,10 @@ struct effects {
     /* Returns the state_hash of the snapshot that this last chunk would complete, or 0 if it is malformed, and sets its
      * seal. May be NULL. */
     uint64_t (*hash_received)(struct effects *fx, uint64_t offset, struct bytes chunk, struct seal *seal);
-    /* Asks the store, which has applied the effects of all earlier steps. May be NULL. */
+    /* These two ask the store, which has applied the effects of all earlier steps. They may be NULL. The second is for
+     * a command that rests on a clock, and returns whether it can never have an effect any more. */
     enum copy_effect (*effect_of_copy)(struct effects *fx, struct bytes command);
+    bool (*is_outdated)(struct effects *fx, struct bytes command);
     /* With tolerates_byzantine, a step for a timer may set this. The driver then offers its newest snapshot, although
      * that had keeps_offer. */
     bool renews_offer;

@@ -129,7 +129,7 @@ void pbft_propose(struct pbft *p, struct effects *fx) {
  * requests it can order again. */
 static void on_pre_prepare(struct pbft *p, struct pbft_slot *s, const struct pbft_message *m, struct effects *fx) {
     bool is_taken_over = m->sequence <= p->meta.top && !PLANTED_BUG(p, proposal_below_top);
-    if (!p->meta.active || is_taken_over || !pbft_requests_are_witnessed(p, m->data)) return;
+    if (!p->meta.active || is_taken_over || !pbft_requests_are_witnessed(p, m->data, fx)) return;
     if (s->accepted && !(PLANTED_BUG(p, accepts_second_proposal) && s->accepted != m->digest)) return;
     if (s->committed != m->digest && !pbft_requests_admit_copies(p, m->data, fx)) {
         /* A correct primary cannot take the batch back. So wait for it, and end the view if no evidence comes. */

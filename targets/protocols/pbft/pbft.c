@@ -150,7 +150,8 @@ static void start(void *state, const struct config *c, const struct durable *d, 
  * nor end the view, so it stays until the next request takes its number. Therefore a batch counts as part of a backup's
  * log only once it is prepared. Then f + 1 correct replicas wait for it, which is enough for a view change. */
 static uint64_t last_index(const struct pbft *p) {
-    uint64_t n = p->assigned;
+    uint64_t n = p->assigned, high = p->meta.low + p->window;
+    if (!pbft_is_primary(p) && n > high) n = high; /* more than f liars can make `assigned` arbitrarily high */
     for (; !pbft_is_primary(p) && n > p->executed; n--) {
         struct pbft_slot *s = pbft_log_find(p, n);
         if (s && pbft_is_prepared(p, s)) break;

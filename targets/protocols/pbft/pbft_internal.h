@@ -169,7 +169,7 @@ void pbft_requests_on_relay(struct pbft *p, uint8_t from, struct bytes batch, st
 void pbft_requests_on_view_change(struct pbft *p);
 void pbft_requests_on_tick(struct pbft *p, struct effects *fx);
 struct bytes pbft_requests_next_batch(struct pbft *p, struct effects *fx); /* empty if none waits */
-bool pbft_requests_are_witnessed(const struct pbft *p, struct bytes batch);
+bool pbft_requests_are_witnessed(const struct pbft *p, struct bytes batch, struct effects *fx);
 bool pbft_requests_admit_copies(struct pbft *p, struct bytes batch, struct effects *fx);
 void pbft_requests_on_ordered(struct pbft *p, struct bytes batch);
 uint64_t pbft_requests_on_executed(struct pbft *p, struct bytes command); /* returns its token, or 0 */

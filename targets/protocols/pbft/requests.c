@@ -286,9 +286,12 @@ void pbft_requests_on_tick(struct pbft *p, struct effects *fx) {
     relay_overdue(p, true, fx);
 }
 
-bool pbft_requests_are_witnessed(const struct pbft *p, struct bytes batch) {
+/* Late or repeated messages of the witnesses can make a correct primary order the end of a lease again. A backup has
+ * forgotten its witnesses by then, but needs none, since the command does nothing. */
+bool pbft_requests_are_witnessed(const struct pbft *p, struct bytes batch, struct effects *fx) {
     for (struct bytes command; pbft_batch_next(&batch, &command);) {
         if (!needs_witnesses(p, command) || PLANTED_BUG(p, skips_witnesses)) continue;
+        if (fx->is_outdated && !REPLAYS_0_6(p) && fx->is_outdated(fx, command)) continue;
         const struct waiting_request *r = find(&p->requests, command);
         if (!r || !is_vouched_for(p, r->witnesses)) return false;
     }

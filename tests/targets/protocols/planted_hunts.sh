@@ -16,9 +16,9 @@ declare -A known_seeds=(
     [raft/vote-despite-lease]=59 [raft/vote-after-restart]=59 [raft/refusal-confirms-round]=132
     [raft/vote-after-late-reply]=160 [multipaxos/wiped-acceptor]=512 [multipaxos/handover-ends-any-lease]=65
     [paxos/read-round-reused]=121 [paxos/repeats-payloads]=224 [epaxos/endless-dependencies]=127
-    [epaxos/repeats-payloads]=224 [chain/own-grant-omitted]=239 [pbft/first-prepared-wins]=362
-    [pbft/false-history]=491 [pbft/full-queue]=1200 [pbft/endless-transfer]=346 [pbft/follows-one-replica]=362
-    [pbft/proposal-below-top]=1640
+    [epaxos/repeats-payloads]=224 [chain/own-grant-omitted]=239 [pbft/first-prepared-wins]=701
+    [pbft/false-history]=877 [pbft/full-queue]=1200 [pbft/endless-transfer]=346 [pbft/follows-one-replica]=362
+    [pbft/proposal-below-top]=1640 [pbft/old-openings]=57
     [chain/resends-backlog]=959 [paxos/fixed-deadlines]=2026
     [store/sync-error-ignored]=40 [store/no-sync-at-start]=40 [store/torn-tail-refused]=112
 )

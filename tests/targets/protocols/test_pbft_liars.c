@@ -685,6 +685,25 @@ static void a_primary_cannot_ignore_openings(void **state) {
     cluster_free(c);
 }
 
+/* The lease has the stamp 1. Once it has ended, the messages of its witnesses reach the primary again. */
+static void the_end_of_a_lease_may_be_ordered_again(void **state) {
+    struct kv_command end = {.ops_count = 1, .ops = {{KV_EXPIRE, bytes_str("l"), {KV_COUNTER, 1}}}};
+    struct cluster *c = cluster_new(NULL);
+    assert_true(is_served(c, (struct kv_op){KV_GRANT, bytes_str("l"), {KV_COUNTER, 500}}, 1));
+    post_copies(c, N1, (struct pbft_message){PBFT_PRE_PREPARE, .sequence = 3}, end, 1); /* too early */
+    assert_int_equal(probe_of(c, N2).last_index, 1);
+    run(c, 1000);
+
+    uint8_t command[64], batch[80];
+    struct writer w = {.data = batch, .capacity = sizeof batch};
+    write_bytes(&w, bytes_of(command, kv_command_encode(&end, command, sizeof command)));
+    for (uint8_t from = N2; from < NODES; from++)
+        post(c, from, N1, (struct pbft_message){PBFT_REQUEST, .view = 1, .data = bytes_of(batch, w.size)});
+    run(c, 10);
+    assert_int_equal(probe_of(c, N2).applied_index, 3);
+    cluster_free(c);
+}
+
 static bool records_all(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message *m) {
     buffer_reserve(&c->scratch, m->data.size + 128);
     uint8_t *at = c->scratch.data + c->scratch.size;
@@ -741,6 +760,7 @@ int main(void) {
         cmocka_unit_test(an_opening_needs_to_reach_only_two_replicas),
         cmocka_unit_test(openings_that_reach_one_replica_each_cost_one_view_change),
         cmocka_unit_test(a_primary_cannot_ignore_openings),
+        cmocka_unit_test(the_end_of_a_lease_may_be_ordered_again),
         cmocka_unit_test(no_old_message_changes_the_state_or_the_view),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
