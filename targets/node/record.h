@@ -16,7 +16,7 @@
 
 enum record_type {
     RECORD_HEADER = 1, /* u16 version, u32 size and name of the protocol; bytes: the mutant's id */
-    RECORD_START,      /* input, config; bytes: u32 incarnation, founders, u32 snapshot, quota, segment bytes, u8 0 */
+    RECORD_START,      /* input, config; bytes: u32 incarnation, founders, u32 snapshot, quota, segment bytes, u16 0 */
     RECORD_STOP,       /* input */
     RECORD_MESSAGE,    /* input, u8 from; bytes: the message */
     RECORD_TIMER,      /* input, u8 id */

@@ -251,8 +251,6 @@ struct effect_set {
     uint32_t messages; /* the SENDs: one bit for each kind of message, modulo 32 */
 };
 
-/* One call of start or step fills this, and the driver executes the effects in order. The driver owns the memory, and
- * sizes it with the protocol's effects_needed and scratch_needed. */
 /* What a client's command would do to the store if it were a copy of one that has been applied. */
 enum copy_effect {
     COPY_DOES_NOTHING,   /* it only reads, or its session has expired, or its session shows that it is not a copy */
@@ -260,6 +258,8 @@ enum copy_effect {
     COPY_ACTS_AGAIN,     /* it opens a session, or writes without one */
 };
 
+/* One call of start or step fills this, and the driver executes the effects in order. The driver owns the memory, and
+ * sizes it with the protocol's effects_needed and scratch_needed. */
 struct effects {
     struct effect *items;
     uint32_t count, capacity;
