@@ -71,6 +71,18 @@ static void resend_slots(struct pbft *p, uint8_t to, uint64_t former_high, struc
     }
 }
 
+/* The view may have started at a checkpoint that no other correct replica has (see pbft_view_change_on_tick). A peer
+ * that has missed the NEW_VIEW cannot choose the batches before it, and needs f + 1 votes for them. So the replica votes
+ * again for a batch that it has executed, if a peer is stuck at it. No other batch can commit there, so this is safe. */
+static void vote_for_stuck_peer(struct pbft *p, const struct pbft_message *status, struct effects *fx) {
+    uint64_t n = status->status.executed + 1;
+    struct pbft_slot *s = pbft_log_find(p, n);
+    if (!s || s->accepted || !s->committed || n > p->meta.top || REPLAYS_0_6(p)) return;
+    if (status->view != p->meta.view || !p->meta.active || !status->status.active || !status->status.suspects) return;
+    s->proposed = s->committed;
+    pbft_advance(p, n, n, fx);
+}
+
 /* The replica keeps one STATUS for each sender. It believes what has been executed, which checkpoint is true and which
  * view has started only from f + 1 of them, and discards its log only on the word of 2f + 1. By itself, a faulty sender
  * can get pbft_resent_bytes_max and the reports of the view change. For its other claims, see suspicion.c (a later
@@ -87,6 +99,7 @@ void pbft_status_on_message(struct pbft *p, uint8_t from, const struct pbft_mess
     pbft_follow_peers(p, fx);
 
     bool may_repeat = m->status.echo > peer->resent_ns && m->status.echo > p->suspicion.view_ns;
+    vote_for_stuck_peer(p, m, fx);
     resend_slots(p, from, former_high, fx);
     if (m->view == p->meta.view && !m->status.active && may_repeat && p->meta_written <= p->durable) {
         pbft_view_change_resend(p, from, fx);

@@ -381,18 +381,29 @@ static bool n1_leaves_one_checkpoint(struct cluster *c, uint8_t from, uint8_t to
            (m->kind == PBFT_PRE_PREPARE || (m->kind == PBFT_COMMIT && to == N2));
 }
 
-static void a_view_can_start_at_a_checkpoint_of_one_correct_replica(void **state) {
+static bool n4_also_misses_new_view(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message *m) {
+    return !(to == N4 && m->kind == PBFT_NEW_VIEW) && n1_leaves_one_checkpoint(c, from, to, m);
+}
+
+static void assert_serves_after_one_checkpoint(censor *lie) {
     struct cluster *c = cluster_new(NULL);
     write_many(c, PERIOD - 1);
     run(c, 10);
-    c->censor = n1_leaves_one_checkpoint;
+    c->censor = lie;
     write_many(c, 1);
     assert_int_equal(probe_of(c, N2).applied_index, PERIOD);
     assert_int_equal(probe_of(c, N3).applied_index, PERIOD - 1);
 
     assert_true(is_served(c, write_of("v"), 10));
+    run(c, 5 * TIMEOUT_MS);
+    assert_true(probe_of(c, N3).applied_index > PERIOD);
     assert_int_equal(probe_of(c, N3).term, 2);
     cluster_free(c);
+}
+
+static void a_view_can_start_at_a_checkpoint_of_one_correct_replica(void **state) {
+    assert_serves_after_one_checkpoint(n1_leaves_one_checkpoint);
+    assert_serves_after_one_checkpoint(n4_also_misses_new_view);
 }
 
 static bool serves_with_false_witness(const char *bug) {
