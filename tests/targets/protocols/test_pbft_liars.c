@@ -381,18 +381,29 @@ static bool n1_leaves_one_checkpoint(struct cluster *c, uint8_t from, uint8_t to
            (m->kind == PBFT_PRE_PREPARE || (m->kind == PBFT_COMMIT && to == N2));
 }
 
-static void a_view_can_start_at_a_checkpoint_of_one_correct_replica(void **state) {
+static bool n4_also_misses_new_view(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message *m) {
+    return !(to == N4 && m->kind == PBFT_NEW_VIEW) && n1_leaves_one_checkpoint(c, from, to, m);
+}
+
+static void assert_serves_after_one_checkpoint(censor *lie) {
     struct cluster *c = cluster_new(NULL);
     write_many(c, PERIOD - 1);
     run(c, 10);
-    c->censor = n1_leaves_one_checkpoint;
+    c->censor = lie;
     write_many(c, 1);
     assert_int_equal(probe_of(c, N2).applied_index, PERIOD);
     assert_int_equal(probe_of(c, N3).applied_index, PERIOD - 1);
 
     assert_true(is_served(c, write_of("v"), 10));
+    run(c, 5 * TIMEOUT_MS);
+    assert_true(probe_of(c, N3).applied_index > PERIOD);
     assert_int_equal(probe_of(c, N3).term, 2);
     cluster_free(c);
+}
+
+static void a_view_can_start_at_a_checkpoint_of_one_correct_replica(void **state) {
+    assert_serves_after_one_checkpoint(n1_leaves_one_checkpoint);
+    assert_serves_after_one_checkpoint(n4_also_misses_new_view);
 }
 
 static bool serves_with_false_witness(const char *bug) {
@@ -685,6 +696,25 @@ static void a_primary_cannot_ignore_openings(void **state) {
     cluster_free(c);
 }
 
+/* The lease has the stamp 1. Once it has ended, the messages of its witnesses reach the primary again. */
+static void the_end_of_a_lease_may_be_ordered_again(void **state) {
+    struct kv_command end = {.ops_count = 1, .ops = {{KV_EXPIRE, bytes_str("l"), {KV_COUNTER, 1}}}};
+    struct cluster *c = cluster_new(NULL);
+    assert_true(is_served(c, (struct kv_op){KV_GRANT, bytes_str("l"), {KV_COUNTER, 500}}, 1));
+    post_copies(c, N1, (struct pbft_message){PBFT_PRE_PREPARE, .sequence = 3}, end, 1); /* too early */
+    assert_int_equal(probe_of(c, N2).last_index, 1);
+    run(c, 1000);
+
+    uint8_t command[64], batch[80];
+    struct writer w = {.data = batch, .capacity = sizeof batch};
+    write_bytes(&w, bytes_of(command, kv_command_encode(&end, command, sizeof command)));
+    for (uint8_t from = N2; from < NODES; from++)
+        post(c, from, N1, (struct pbft_message){PBFT_REQUEST, .view = 1, .data = bytes_of(batch, w.size)});
+    run(c, 10);
+    assert_int_equal(probe_of(c, N2).applied_index, 3);
+    cluster_free(c);
+}
+
 static bool records_all(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message *m) {
     buffer_reserve(&c->scratch, m->data.size + 128);
     uint8_t *at = c->scratch.data + c->scratch.size;
@@ -741,6 +771,7 @@ int main(void) {
         cmocka_unit_test(an_opening_needs_to_reach_only_two_replicas),
         cmocka_unit_test(openings_that_reach_one_replica_each_cost_one_view_change),
         cmocka_unit_test(a_primary_cannot_ignore_openings),
+        cmocka_unit_test(the_end_of_a_lease_may_be_ordered_again),
         cmocka_unit_test(no_old_message_changes_the_state_or_the_view),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
