@@ -88,7 +88,7 @@ lint cppcheck 2.10 '\.c$' mistake.c 'int f(void) { int a[2] = {0}; return a[2]; 
 # shellcheck disable=SC2016
 lint shellcheck 0.9 '\.(sh|bash)$|^\.ci/(run|deps|systems)$' mistake.sh '#!/bin/sh\nrm $1' SC2086
 lint luacheck 1.1 '\.lua$' mistake.lua 'local time = 1\nreturn tmie' W113
-lint mypy 1.0 '^docs/examples/.*\.py$' mistake.py 'time: int = "1"' assignment
+lint mypy 1.0 '^docs/(examples|measure)/.*\.py$' mistake.py 'time: int = "1"' assignment
 lint eslint 6.4 '^reports/.*\.js$' mistake.js 'const time = 1;\nalert(tmie, time);' no-undef
 [[ " ${files[*]} " != *" action.yml "* ]] || files+=(.github/workflows/*.yml) # actionlint reads it through them
 lint actionlint any '^\.github/workflows/.*\.yml$' mistake.yml 'on: psuh' 'unknown Webhook event'
