@@ -105,6 +105,7 @@ void vr_normal_end_turn(void *state, struct effects *fx) {
     struct vr *v = state;
     if (v->role != ROLE_LEADER) return;
     serve_reads(v, fx);
+    if (v->c.nodes == 1) serve_reads(v, fx); /* a lone primary has confirmed the new round by beginning it */
     prepare(v, VR_PREPARE, fx);
 }
 
