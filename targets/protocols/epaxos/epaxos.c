@@ -316,6 +316,7 @@ static const char *check(const void *state) {
         if (row->noop > row->high) return "the last no-op is a known instance";
         known += row->high;
     }
+    if (e->commands_live > e->commands_used) return "the kept commands are in the used part of their memory";
     if (known != e->applied + e->open.count + e->waiting.count) return "what is known is executed, committed or open";
     return NULL;
 }

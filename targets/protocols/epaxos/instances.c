@@ -112,6 +112,7 @@ struct instance *epaxos_open(struct epaxos *e, struct epaxos_id id) {
 }
 
 struct bytes epaxos_command(const struct epaxos *e, const struct instance *i) {
+    assert(!i->has_command || i->command_offset + i->command_size <= e->commands_used);
     return i->has_command ? bytes_of(e->commands + i->command_offset, i->command_size) : bytes_of(NULL, 0);
 }
 

@@ -8,7 +8,7 @@
  * The safety argument, from the papers that epaxos.h names:
  *
  * 1. What a replica says about an instance survives a crash (harrow's own rule).
- *    Checked by `durable before promised`, `durable before announced`, `recovery`.
+ *    Checked by `durable before promised`, `durable before announced`, `recovery`, `records keep the proposal`.
  * 2. A commit has the unchanged pre-accepts of a fast quorum, or the accepts of a majority (SOSP'13 Figure 2, 4.4).
  *    Checked by `fast commits are recoverable`, `committed means recoverable`.
  * 3. A recovery has the promises of a majority, which report their last votes and cast no lower ones (SOSP'13 Figure 3;
@@ -65,6 +65,7 @@ struct verdict {                     /* on an instance */
     uint16_t unchanged;              /* those that have pre-accepted the leader's attributes */
     uint32_t changed;                /* the last of the other pre-accepts, in `answers`, plus one; 0: none */
     uint32_t ballot;                 /* of the first commit */
+    uint32_t proposal;               /* the hash of its leader's dependencies, once another replica has them */
     uint32_t keys_first, keys_count; /* in `keys` */
     uint32_t deps[NODES_MAX];
     uint64_t preaccepted[NODES_MAX]; /* the leader's value, as each disk holds it; 0: it does not */
@@ -496,8 +497,21 @@ static bool breaks_promise(const struct stored *disk, const struct epaxos_record
     return r->accepted < disk->promised && votes && progress(&next) > progress(disk);
 }
 
+/* A recovery asks what the leader proposed, and who pre-accepted that unchanged. A restart must not change that. */
+static void check_knowledge(struct observer *o, uint8_t node, struct verdict *v, const struct epaxos_record *r) {
+    if (r->status != EPAXOS_PREACCEPTED && r->status != EPAXOS_TRIED) return;
+    uint32_t proposal = (uint32_t)hash_bytes(bytes_of(r->leader_deps, o->nodes * sizeof *r->leader_deps), 0) | 1;
+    /* A leader that loses its record before anyone has seen the proposal may use the number again. */
+    if (!v->proposal && node != r->id.replica) v->proposal = proposal;
+    if (!r->knows_leader || (v->proposal && proposal != v->proposal) || (v->preaccepted[node] && !r->original))
+        invariant_broken(o, "records keep the proposal",
+                         "n%u recorded instance %u.%u without what it had learnt from the proposal of its leader",
+                         node + 1u, r->id.replica + 1u, r->id.number);
+}
+
 static void check_record(struct observer *o, uint8_t node, const struct epaxos_record *r) {
     struct verdict *v = verdict_on(observed(o), r->id);
+    check_knowledge(o, node, v, r);
     if (breaks_promise(&v->disk[node], r))
         invariant_broken(o, "promises are kept",
                          "n%u changed instance %u.%u in a lower ballot after it had promised %u", node + 1u,
@@ -641,6 +655,8 @@ static void received(struct observer *o, uint8_t node) {
  *| - `committed means recoverable`: at the time of any other commit, a majority of the disks has accepted its
  *|   attributes.
  *| - `snapshots hold their state`: a snapshot restores the state that the replica had when it took the snapshot.
+ *| - `records keep the proposal`: every record of a pre-accepted or tried instance has the dependencies that its leader
+ *|   proposed. A replica that has durably pre-accepted them unchanged goes on saying so.
  *| - `accepted as promised`: a replica accepts an instance only in a ballot that it has promised.
  *| - `recovery`: after a restart a replica still has the ballots, status and attributes that were on its disk. */
 const struct invariants epaxos_invariants = {
