@@ -446,7 +446,8 @@ static int hunt_seeds(struct cli *c) {
                      .with_reports = !c->given[OPTION_NO_REPORT],
                      .is_quiet = c->quiet,
                      .with_code_coverage = !c->given[OPTION_NO_COVERAGE],
-                     .tolerates_unknown = c->arguments_count == 0};
+                     .tolerates_unknown = c->arguments_count == 0,
+                     .is_generated = c->arguments_count == 0};
     const char *write_path = c->given[OPTION_WRITE];
     if (!c->given[OPTION_SEEDS] && !c->given[OPTION_FOR])
         return cli_usage(c, "set a limit with --seeds A..B or --for SECONDS");

@@ -190,7 +190,9 @@ static void read_reports(struct pool_state *r) {
     }
 }
 
-static uint64_t hang_timeout_ns(const struct pool *p) {
+static uint64_t hang_timeout_ns(const struct pool_state *r, uint32_t worker) {
+    const struct pool *p = r->pool;
+    if (p->early_hang_ns && atomic_load(&r->shared->slots[worker].percent) < 100) return p->early_hang_ns;
     return p->hang_ns ? p->hang_ns : HANG_DEFAULT_NS;
 }
 
@@ -199,7 +201,7 @@ static void report_crash(struct pool_state *r, uint32_t worker, uint64_t index, 
     snprintf(report.check, sizeof report.check, "internal-error");
     if (r->hung[worker])
         snprintf(report.why, sizeof report.why, "internal error: harrow hung for %lu s in this run and was killed",
-                 (hang_timeout_ns(r->pool) / NS_PER_S));
+                 hang_timeout_ns(r, worker) / NS_PER_S);
     else if (WIFEXITED(status) &&
              WEXITSTATUS(status) == EXIT_INTERNAL) /* main() exits like this when memory runs out */
         snprintf(report.why, sizeof report.why, "harrow ran out of memory in this run; try fewer --jobs");
@@ -275,7 +277,7 @@ static void cancel_runs_and_kill_hung(struct pool_state *r) {
         if (overdue > 2) r->killed_overdue[i] = kill(r->pids[i], SIGKILL) == 0;
         uint64_t alive = atomic_load(&slot->heartbeat_ns);
         if (alive < r->resumed_ns) alive = r->resumed_ns;
-        if (now < alive || now - alive < hang_timeout_ns(r->pool)) continue;
+        if (now < alive || now - alive < hang_timeout_ns(r, i)) continue;
         r->hung[i] = true;
         kill(r->pids[i], SIGKILL);
     }

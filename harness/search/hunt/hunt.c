@@ -18,6 +18,8 @@
 #define SAMPLE_MAX 500u             /* seeds whose draws are compared; each takes a few milliseconds */
 #define OVER_BUDGET_PARTS 4u        /* a hunt is unknown if more than one in so many runs is cut */
 #define REPEATED_BYTES 32768u       /* room for over 200 causes, each of which takes a stored run */
+/* In a generated scenario, a bundled protocol shows progress several times a second. So it is in an endless loop. */
+#define QUICK_RUN_HANG_NS (15 * NS_PER_S)
 
 static bool restore_seed(void *ctx, const struct pool_report *r, const json_t *detail) {
     const struct hunt *h = ctx;
@@ -302,6 +304,9 @@ static char *make_scratch(const struct hunt *h) {
  *| A hunt stores runs for at most about 200 causes, and `--for` or a signal can stop it before a run is stored. In the
  *| JSON, a cause without a stored run has `"run": null`. To get the run, use the seed's `replay` command under
  *| `failures`.
+ *|
+ *| A run that makes no progress for 10 minutes is killed, and fails as an internal error. A generated scenario of a
+ *| bundled protocol gets only 15 seconds, so a hunt soon reports an endless loop in a protocol.
  *| @term event-budget
  *| The number of events after which a simulated run with `early_stop` is [stopped](hunts.md#runs-that-stop-early).
  *|
@@ -309,7 +314,9 @@ static char *make_scratch(const struct hunt *h) {
  *| each operation, and by 20,000 for each test command. The JSON counts the runs that were cut in
  *| `seeds_over_budget`. */
 int hunt_run(struct hunt *h, struct error *e) {
+    bool is_quick = h->is_generated && target_of(h->options.target)->runs_in_process && !h->batch.real_time;
     struct pool p = {.count = h->batch.seeds.last - h->batch.seeds.first + 1,
+                     .early_hang_ns = is_quick ? QUICK_RUN_HANG_NS : 0,
                      .stop_at_failure = !h->keep_going,
                      .work = hunt_run_seed,
                      .on_report = on_report,

@@ -13,6 +13,7 @@ struct hunt {
     bool keep_going, with_moments;
     bool with_code_coverage; /* unless the target is a bundled protocol */
     bool tolerates_unknown;  /* up to half of the runs may be unknown */
+    bool is_generated;       /* the seeds choose the scenario */
     bool stores_causes;      /* a run of each cause is stored, and batch.out gets a line for each as it is found */
     bool with_reports;       /* of those runs */
     bool is_quiet;           /* no such lines */

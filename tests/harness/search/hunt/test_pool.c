@@ -163,6 +163,16 @@ static void a_run_without_progress_is_a_hang(void **state) {
     assert_true(counts_as_hung((struct pool){.hang_ns = NS_PER_MS, .work = hang}));
 }
 
+static void judge_slowly(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
+    pool_heartbeat(NULL, 1, &(struct history){0});
+    sleep(2);
+}
+
+static void the_early_limit_for_a_hang_ends_with_the_main_phase(void **state) {
+    assert_true(counts_as_hung((struct pool){.early_hang_ns = NS_PER_MS, .work = hang}));
+    assert_false(counts_as_hung((struct pool){.early_hang_ns = NS_PER_S, .work = judge_slowly}));
+}
+
 static void await_interrupt(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted,
                             struct pool_report *out) {
     while (!*interrupted) usleep(10000);
@@ -227,6 +237,7 @@ int main(void) {
         cmocka_unit_test(an_interrupt_ends_a_pool),
         cmocka_unit_test(a_long_run_is_not_a_hang),
         cmocka_unit_test(a_run_without_progress_is_a_hang),
+        cmocka_unit_test(the_early_limit_for_a_hang_ends_with_the_main_phase),
         cmocka_unit_test(a_suspended_hunt_is_not_a_hang),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
