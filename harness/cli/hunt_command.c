@@ -397,11 +397,12 @@ static void add_early_stop(const struct cli *c, struct source *source, struct ru
     script_free(s);
 }
 
-/* The generated tests of overload have fixed settings; see choose_row in draw/overload.lua. */
+/* The generated tests of overload and the focused runs have fixed settings; see choose_row in draw/overload.lua. */
 static bool leaves_out_overload(const struct cli *c, const struct run_options *o) {
     if (c->arguments_count || !target_of(o->target)->runs_in_process || cli_real_time(c)) return false;
     size_t harmless = sets_find(o->sets, o->sets_count, "known_bugs") != NULL;
-    return o->sets_count > harmless && !sets_find(o->sets, o->sets_count, "overload");
+    return o->sets_count > harmless && !sets_find(o->sets, o->sets_count, "overload") &&
+           !sets_find(o->sets, o->sets_count, "focus");
 }
 
 static int prepare_hunt(const struct cli *c, struct source *source, struct hunt *h, struct error *e) {
@@ -428,7 +429,8 @@ static int prepare_hunt(const struct cli *c, struct source *source, struct hunt 
     const char *note = scenario_size_warning(script_scenario(script), o->target);
     if (note) fprintf(cli_out(c), "note     %s\n", note);
     if (leaves_out_overload(c, o) && !c->quiet)
-        fprintf(cli_out(c), "note     with --set, no seed tests overload; --set overload=any runs only those tests\n");
+        fprintf(cli_out(c), "note     with --set, no seed tests overload or is a focused run; "
+                            "see harrow help overload and harrow help focus\n");
     script_free(script);
     if (prepare_process(o, e)) return -1;
     shard_add_input(c->shard, o);

@@ -1,5 +1,5 @@
 -- Draws the runs that put a bundled protocol under stress, and check its performance. They are whole scenarios without
--- other faults, because a fault could rightly lower the capacity. slowness.lua has runs of a similar kind.
+-- other faults, because a fault could rightly lower the capacity. slowness.lua and focus.lua have similar runs.
 --
 -- A sound store must certainly pass. So a steady load is at most a third of the capacity of the slowest protocol, and
 -- the limits are generous. The capacities are small, which keeps the runs cheap.
@@ -12,6 +12,7 @@ local overload = {}
 
 local PERIOD, FIRST_SEED = 97, 30 -- one seed in 97, after those that give each workload its first turn
 local FIRST_SLOW_SEED = 86 -- another one in 97 has a row of slowness.lua
+local FOCUS_PERIOD, FIRST_FOCUSED_SEED = 11, 47 -- two in 11 have a row of focus.lua, after the classic experiments
 local BEGIN, WITHIN, WINDOW = 8, 15, 10 -- seconds before a disturbance, to recover from it, and to measure that
 
 -- The CPUs serve at least 77 writes a second. A client sends a request 20 times or more before it gives up, which is
@@ -115,6 +116,11 @@ local rows = {
 --| Each steady load is at most a third of what the slowest protocol can serve. These runs have fixed settings, so a
 --| hunt with any other `--set` leaves them out, and says so.
 
+local function focused_row(d, number)
+  local offered = d:offered(core.import("harness/script/draw/focus.lua"), "focus", true)
+  return offered[1] and offered[(number - 1) % #offered + 1]
+end
+
 -- The rows take turns, so that a short hunt has each. Any other --set asks for something that these runs may not have.
 local function choose_row(d)
   if not d.bundled or d.bundled_process then return nil end
@@ -124,19 +130,26 @@ local function choose_row(d)
     local offered = d:offered(all, "overload", true)
     return #offered > 0 and in_turn(offered) or nil
   end
+  if given "focus" then return focused_row(d, core.seed()) end
   if core.has_sets() then return nil end
   if Draw.turn(PERIOD) == FIRST_SLOW_SEED then
     return in_turn(Draw.where(slowness, function(row) return d:allows(row) end))
   end
   local turn = Draw.turn(PERIOD * #rows)
-  return turn % PERIOD == FIRST_SEED and rows[turn // PERIOD + 1] or nil
+  if turn % PERIOD == FIRST_SEED then return rows[turn // PERIOD + 1] end
+
+  local since = core.seed() - FIRST_FOCUSED_SEED
+  local place = since >= 0 and ({ [0] = 1, [6] = 2 })[since % FOCUS_PERIOD]
+  return place and focused_row(d, since // FOCUS_PERIOD * 2 + place) or nil
 end
 
 -- Returns the source text of the scenario, or nil if this seed has another kind of run.
 function overload.draw(d)
   local row = choose_row(d)
   if not row then return nil end
-  return text.writer():write(code("return {\n  settle = 60, min_ops = 1, stable = true,\n%s}\n", d:use(row).write()))
+  local fields, definitions = d:use(row).write()
+  return (definitions or "")
+    .. text.writer():write(code("return {\n  settle = 60, min_ops = 1, stable = true,\n%s}\n", fields))
 end
 
 return overload

@@ -309,6 +309,8 @@ local TEMPLATE = [[
 --|   requests within 40 election timeouts, which exposes livelocks.
 --| - a [test of overload](hunts.md#overload), without other faults: 1 run in 97 of a bundled protocol in the simulator.
 --| - links or disks that [stay slow](hunts.md#overload): another 1 run in 97.
+--| - a [focused run](hunts.md#focused-runs) in place of any other but these two: 2 runs in 11 of a bundled protocol in
+--|   the simulator. The other fractions leave these runs out.
 --| - a log of only 256 entries: 1 run in 3 of a bundled protocol. These runs always heal all nodes, because a small log
 --|   has [limits](kv.md#quota-and-memory).
 --| - tiny [limits of the store](kv.md#lower-limits): 10 runs in 41 of a bundled protocol in the simulator. Such a run
