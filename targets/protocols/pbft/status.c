@@ -72,8 +72,9 @@ static void resend_slots(struct pbft *p, uint8_t to, uint64_t former_high, struc
 }
 
 /* The view may have started at a checkpoint that no other correct replica has (see pbft_view_change_on_tick). A peer
- * that has missed the NEW_VIEW cannot choose the batches before it, and needs f + 1 votes for them. So the replica votes
- * again for a batch that it has executed, if a peer is stuck at it. No other batch can commit there, so this is safe. */
+ * that has missed the NEW_VIEW cannot choose the batches before it, and needs f + 1 votes for them. So the replica
+ * votes again for a batch that it has executed, if a peer is stuck at it. That is safe, because no other batch can
+ * commit there. */
 static void vote_for_stuck_peer(struct pbft *p, const struct pbft_message *status, struct effects *fx) {
     uint64_t n = status->status.executed + 1;
     struct pbft_slot *s = pbft_log_find(p, n);
