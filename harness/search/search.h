@@ -59,7 +59,7 @@ struct pool {
     uint64_t count;               /* workers take the indices 0 to count - 1, in order */
     uint64_t deadline_wall_ns;    /* no work starts after this time; 0: no deadline */
     uint64_t hang_ns;             /* a run without progress for this long is killed; 0: 10 minutes */
-    uint64_t early_hang_ns;       /* optional: a lower limit, until a run reports the end of its main phase */
+    uint64_t early_hang_ns;       /* optional: a lower limit of CPU time, until the end of a main phase */
     bool stop_at_failure;         /* cancel all indices above the lowest one that fails */
     uint64_t (*claim)(void *ctx); /* optional: chooses a worker's next index, or returns POOL_NO_INDEX */
     void (*work)(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out);

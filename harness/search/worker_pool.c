@@ -16,6 +16,7 @@
 #include <sys/param.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -51,6 +52,9 @@ struct pool_state {
     struct shared_state *shared;
     pid_t pids[JOBS_MAX];
     bool hung[JOBS_MAX], killed_overdue[JOBS_MAX];
+    struct progress {
+        uint64_t heartbeat_ns, cpu_ns; /* a worker's last heartbeat, and its CPU time when the parent saw that */
+    } progress[JOBS_MAX];
     struct pool_report *early; /* for each worker, the last report from pool_announce */
     uint32_t alive;
     struct pool_totals *totals;
@@ -190,10 +194,21 @@ static void read_reports(struct pool_state *r) {
     }
 }
 
+static uint64_t cpu_time_of(pid_t pid) { /* 0 if it is unknown */
+    clockid_t clock;
+    struct timespec t;
+    if (clock_getcpuclockid(pid, &clock) || clock_gettime(clock, &t)) return 0;
+    return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec;
+}
+
+static uint64_t late_hang_timeout_ns(const struct pool *p) {
+    return p->hang_ns ? p->hang_ns : HANG_DEFAULT_NS;
+}
+
 static uint64_t hang_timeout_ns(const struct pool_state *r, uint32_t worker) {
     const struct pool *p = r->pool;
     if (p->early_hang_ns && atomic_load(&r->shared->slots[worker].percent) < 100) return p->early_hang_ns;
-    return p->hang_ns ? p->hang_ns : HANG_DEFAULT_NS;
+    return late_hang_timeout_ns(p);
 }
 
 static void report_crash(struct pool_state *r, uint32_t worker, uint64_t index, int status) {
@@ -261,6 +276,18 @@ static int overdue_interrupts(const struct pool *p) {
            is_past_deadline(p, OVERDUE_KILL_NS);
 }
 
+/* The early limit counts CPU time, so that a busy machine cannot make a run look like an endless loop. */
+static bool is_hung(struct pool_state *r, uint32_t worker, uint64_t now) {
+    uint64_t heartbeat_ns = atomic_load(&r->shared->slots[worker].heartbeat_ns);
+    uint64_t alive = MAX(heartbeat_ns, r->resumed_ns), limit_ns = hang_timeout_ns(r, worker);
+    if (now > alive && now - alive >= late_hang_timeout_ns(r->pool)) return true;
+
+    struct progress *seen = &r->progress[worker];
+    uint64_t cpu_ns = cpu_time_of(r->pids[worker]);
+    if (seen->heartbeat_ns != heartbeat_ns) *seen = (struct progress){heartbeat_ns, cpu_ns};
+    return cpu_ns >= seen->cpu_ns + limit_ns;
+}
+
 /* Interrupts the runs that are no longer needed, and kills the workers that hang. */
 static void cancel_runs_and_kill_hung(struct pool_state *r) {
     uint64_t limit = atomic_load(&r->shared->limit), now = monotonic_ns();
@@ -275,9 +302,7 @@ static void cancel_runs_and_kill_hung(struct pool_state *r) {
         if (overdue && !interrupt_count) atomic_store(&slot->overdue, index + 1);
         slot->interrupt = index >= limit ? 2 : MAX(interrupt_count, MIN(overdue, 2));
         if (overdue > 2) r->killed_overdue[i] = kill(r->pids[i], SIGKILL) == 0;
-        uint64_t alive = atomic_load(&slot->heartbeat_ns);
-        if (alive < r->resumed_ns) alive = r->resumed_ns;
-        if (now < alive || now - alive < hang_timeout_ns(r, i)) continue;
+        if (!is_hung(r, i, now)) continue;
         r->hung[i] = true;
         kill(r->pids[i], SIGKILL);
     }

@@ -16,7 +16,7 @@ local function calm(nodes, fields)
 end
 
 local function without_faults()
-  return calm(either(1, 2, 3, 4, 5, 5), code([[
+  return calm(either(1, 2, 3, 4, 5, 5, 15), code([[
   time = 40, workload = register { clients = 8, rate = %s, keys = 50 },
   checks = { linearizable(), success { from = 20 }, latency { p90 = 0.15, from = 20 }, stable_leader { quiet = 20 } },
 ]], either(4, 10)))
@@ -61,6 +61,52 @@ local function membership_changes()
     cluster:stop(cut)
   end,
 ]])
+end
+
+-- Every step is one that an operator may take, and each must work whatever came before. The restarts make the nodes
+-- find the members in their snapshots, and the transfers give the lead to nodes that have had other roles.
+local function membership_walk()
+  if not param("members", true) then error("--set focus=walk and --set members=false exclude each other", 0) end
+  return code([[
+  nodes = %s, spares = 2, time = 90, client = { timeout = 10, try_timeout = 0.5 },
+  cluster = { election_timeout = 0.5, heartbeat = 0.2, snapshot_entries = %s },
+  workload = register { clients = 4, rate = %s, keys = 4 },
+  nemesis = function(cluster)
+    local function completes(change)
+      change.keep_running = chance(0.5)
+      expect("each change of a healthy cluster completes", cluster:change(change) == "done")
+    end
+    local function lead(node)
+      for _ = 1, 5 do
+        if cluster:leader() == node then return end
+        cluster:transfer(node)
+        sleep(0.6)
+      end
+    end
+    while now() < 75 do
+      expect("a healthy cluster has a leader", function() return cluster:leader() ~= nil end, 10)
+      local m, step = cluster:members(), random(8)
+      local voter = choose(m.voters)
+      for _, node in ipairs(m.voters) do
+        if node == cluster:leader() and chance(0.5) then voter = node end
+      end
+      local newcomer = choose { m.learners[1] or m.vacant[1] or false, m.vacant[1] or m.learners[1] or false }
+      if step == 1 and #m.voters > 1 then
+        completes { learners = voter }
+      elseif step == 2 and #m.voters > 1 then
+        completes { remove = voter }
+      elseif step == 3 and newcomer then
+        completes { add = newcomer, remove = voter }
+      elseif step <= 5 and newcomer then
+        completes { add = newcomer }
+        if chance(0.5) then lead(newcomer) end
+      elseif step == 6 then
+        lead(choose(m.voters))
+      end
+      if chance(0.4) then cluster:during(choose { process.kill("all"), process.kill("random") }, 0.05) end
+    end
+  end,
+]], either(1, 2, 3), either(1, 2, 5, 500), either(2, 10))
 end
 
 -- A snapshot has many chunks, each takes a round trip, and the others take several new snapshots meanwhile.
@@ -164,6 +210,8 @@ end
 --| - `transfers`: each leadership transfer in a healthy cluster must end within half an election timeout.
 --| - `changes`: each membership change in a healthy cluster must end within an election timeout. The leader must give
 --|   up on a new node that it cannot reach.
+--| - `walk`: dozens of membership changes of all kinds follow each other, between transfers and restarts. Each must
+--|   complete.
 --| - `catch_up`: a distant node needs a snapshot of many chunks, and must catch up while the load goes on.
 --| - `large`: large values go round the memory of the log, under a few faults.
 --|
@@ -174,6 +222,7 @@ return {
   { name = "steps", write = all_steps, needs = "order durable", uses = "kill clients" },
   { name = "transfers", write = transfers, needs = "transfer", uses = "transfer" },
   { name = "changes", write = membership_changes, needs = "membership", uses = "members cut" },
+  { name = "walk", write = membership_walk, needs = "membership", uses = "members kill transfer" },
   { name = "catch_up", write = catch_up_under_load, uses = "kill cut delay" },
   { name = "large", write = large_values },
 }

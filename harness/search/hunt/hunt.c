@@ -306,7 +306,7 @@ static char *make_scratch(const struct hunt *h) {
  *| `failures`.
  *|
  *| A run that makes no progress for 10 minutes is killed, and fails as an internal error. A generated scenario of a
- *| bundled protocol gets only 15 seconds, so a hunt soon reports an endless loop in a protocol.
+ *| bundled protocol gets only 15 seconds of CPU time, so a hunt soon reports an endless loop in a protocol.
  *| @term event-budget
  *| The number of events after which a simulated run with `early_stop` is [stopped](hunts.md#runs-that-stop-early).
  *|

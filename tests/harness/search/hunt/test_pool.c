@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
+#include <time.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -163,13 +164,22 @@ static void a_run_without_progress_is_a_hang(void **state) {
     assert_true(counts_as_hung((struct pool){.hang_ns = NS_PER_MS, .work = hang}));
 }
 
-static void judge_slowly(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
-    pool_heartbeat(NULL, 1, &(struct history){0});
+static void spin(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
+    while (!*interrupted) continue;
+}
+
+static void starve(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
     sleep(2);
 }
 
+static void judge_slowly(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
+    pool_heartbeat(NULL, 1, &(struct history){0});
+    for (clock_t began = clock(); clock() - began < 2 * CLOCKS_PER_SEC;) continue;
+}
+
 static void the_early_limit_for_a_hang_ends_with_the_main_phase(void **state) {
-    assert_true(counts_as_hung((struct pool){.early_hang_ns = NS_PER_MS, .work = hang}));
+    assert_true(counts_as_hung((struct pool){.early_hang_ns = NS_PER_MS, .work = spin}));
+    assert_false(counts_as_hung((struct pool){.early_hang_ns = NS_PER_S, .work = starve}));
     assert_false(counts_as_hung((struct pool){.early_hang_ns = NS_PER_S, .work = judge_slowly}));
 }
 
