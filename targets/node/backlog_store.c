@@ -2,6 +2,7 @@
 #include "targets/node/backlog_store.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define BACKLOG_BYTES_MAX ((uint64_t)256 << 20) /* the memory that a slow replica may cost its source */
 
@@ -33,10 +34,13 @@ void backlog_compact(struct backlog *b, uint64_t index, uint64_t term) {
 
 /* A round trip carries one chunk, or inflight_max messages of entries. So if a replica can keep up with the writes at
  * all, fewer than inflight_max times the snapshot's bytes are written during a transfer. The factor 2 allows for
- * loss. */
-bool backlog_is_too_long(const struct backlog *b, size_t snapshot_bytes, const struct limits *l) {
-    uint64_t bytes = b->payloads.size + (uint64_t)b->count * sizeof *b->items;
-    return bytes > BACKLOG_BYTES_MAX || bytes > l->log_bytes_max + 2 * (uint64_t)l->inflight_max * snapshot_bytes;
+ * loss. On top of that comes what the log holds of such entries, which either of its two limits may decide. */
+bool backlog_is_too_long(const struct backlog *b, size_t snapshot_bytes, const struct config *c) {
+    const struct limits *l = &c->limits;
+    uint64_t bytes = b->payloads.size + (uint64_t)b->count * sizeof *b->items, log_bytes = l->log_bytes_max;
+    if (b->count > l->log_entries_max && !c->recording_of_0_6)
+        log_bytes = MIN(log_bytes, bytes / b->count * l->log_entries_max);
+    return bytes > BACKLOG_BYTES_MAX || bytes > log_bytes + 2 * (uint64_t)l->inflight_max * snapshot_bytes;
 }
 
 void backlog_free(struct backlog *b) {

@@ -10,5 +10,5 @@ void backlog_add(struct backlog *b, const struct effect *applied);
 /* Drops the entries that this newer snapshot covers. */
 void backlog_compact(struct backlog *b, uint64_t index, uint64_t term);
 /* Whether a replica would be better served by a new snapshot, or the backlog takes too much memory. */
-bool backlog_is_too_long(const struct backlog *b, size_t snapshot_bytes, const struct limits *l);
+bool backlog_is_too_long(const struct backlog *b, size_t snapshot_bytes, const struct config *c);
 void backlog_free(struct backlog *b);

@@ -511,7 +511,7 @@ static struct event snapshot_event(struct pending_snapshot *s, enum event_kind k
 static void finish_snapshots(struct replica *r, uint64_t now_ns) {
     if (r->taken.written && r->taken.written <= r->durable_written) {
         struct event ev = snapshot_event(&r->taken, EVENT_SNAPSHOT_TAKEN, now_ns);
-        bool keeps = r->taken.keeps_offer && !backlog_is_too_long(&r->backlog, r->fx.snapshot.size, &r->config.limits);
+        bool keeps = r->taken.keeps_offer && !backlog_is_too_long(&r->backlog, r->fx.snapshot.size, &r->config);
         if (r->taken.index > r->fx.snapshot_index && !keeps) {
             offer_own(r, &r->taken);
         } else if (keeps && r->protocol->tolerates_byzantine) {

@@ -12,7 +12,7 @@
  *
  * So one snapshot is enough if the link carries entries faster than the clients write them. The source turns to its
  * newest snapshot when the replica has caught up, or has been silent for 10 election timeouts. It also does so when the
- * backlog exceeds 256 MiB, or the size of the log plus twice the snapshot for each append message that may be
+ * backlog exceeds 256 MiB, or what the log holds plus twice the snapshot for each append message that may be
  * unanswered. */
 #pragma once
 

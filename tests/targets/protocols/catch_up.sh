@@ -25,6 +25,26 @@ for target in raft multipaxos vr zab chain pbft; do
     expect_status "a follower of $target catches up" 0
 done
 
+# A transfer crawls for 30 s. The source used to keep all the entries of that time, and sent them in 1,000 round trips.
+cat >crawl.lua <<'LUA'
+return {
+  nodes = 3, time = 40, min_ops = 1,
+  cluster = { election_timeout = 0.5, log_entries = 256, snapshot_entries = 64, message_bytes = 512 },
+  network = { latency = 0.01, jitter = 0 },
+  workload = register { keys = 300, clients = 20, rate = 150, mix = { write = 1 } },
+  nemesis = function(cluster)
+    sleep(2)
+    local follower = cluster:pick("follower")[1]
+    cluster:during(process.kill(follower), 3)
+    cluster:during(network.late { to = follower, message = "snapshot?", p = 1, by = 2 }, 30)
+    local goal = cluster:status(cluster:leader()).applied_index
+    expect("it catches up", function() return cluster:status(follower).applied_index >= goal end, 3)
+  end,
+}
+LUA
+run run crawl.lua --target raft --seed 1 --no-report
+expect_status "a source turns to a newer snapshot once it has kept more entries than its log holds" 0
+
 # 300 KB must pass a link that needs several heartbeats for each chunk. Needless copies would fill it.
 cat >slow.lua <<'LUA'
 local speed, writes = param("bytes_per_s", 100000), {}
