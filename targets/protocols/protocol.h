@@ -327,7 +327,7 @@ struct visitor {
 #define RELEASED_BUG(replica, bug) (PLANTED_BUG(replica, bug) || OLD_RECORDING(replica)) /* one that those had */
 /* The same for release 0.4.0 or earlier, which had no admission control. */
 #define REPLAYS_0_4(replica) ((replica)->c.recording_of_0_4)
-/* The same for release 0.6.0 or earlier, whose PBFT took any copy of a request, and whose backlog was longer. */
+/* The same for release 0.6.0 or earlier. */
 #define REPLAYS_0_6(replica) ((replica)->c.recording_of_0_6)
 
 /* A planted bug, chosen at run time. */

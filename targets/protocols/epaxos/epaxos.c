@@ -231,10 +231,17 @@ static void recover(struct epaxos *e, const struct durable *d, struct effects *f
  * therefore skips 8 numbers and recovers these instances at once, usually as no-ops. Until they are committed, it
  * answers no PreAccept, and reports a possible conflict to every TryPreAccept.
  *
- * For example, the log of n3 ends with 3.17. Others may know 3.18 to 3.25, so its next command is 3.26. */
+ * For example, the log of n3 ends with 3.17. Others may know 3.18 to 3.25, so its next command is 3.26.
+ *
+ * An executed instance may have been a command, so the no-ops of one restart count at the next. While the frontier is
+ * stuck, repeated restarts would go past the end of the row. The replica would then stay unsure, and block the very
+ * recovery that the frontier waits for. But it led no command more than half a row above its frontier (may_lead), and
+ * the commits behind that frontier precede the command in its log. So it need not count the no-ops above that. */
 static void recover_own_instances(struct epaxos *e, struct effects *fx) {
     const struct row *row = &e->rows[e->c.self];
     uint32_t led = row->ceiling;
+    bool passes_end = led + (uint64_t)EPAXOS_UNSYNCED_MAX > row->frontier + (uint64_t)e->row_size;
+    if (passes_end && !REPLAYS_0_6(e)) led = row->frontier + e->row_size / 2;
     for (uint32_t k = led + 1; k <= row->high; k++)
         if (epaxos_get(e, (struct epaxos_id){e->c.self, k})->has_command) led = k;
     if (led == 0 || e->c.nodes == 1) return;
