@@ -195,7 +195,7 @@ void result_require_reads(const struct history *h, const struct check_options *o
     bool needs_reads = o && o->needs_reads;
     if (!c.any_read) {
         result_judged(out, 0, needs_reads ? "successful reads" : optional_reads);
-        result_caveat(out, "nothing was read, so nothing shows whether the changes took effect");
+        result_note(out, NOTE_NOTHING_READ, "nothing was read, so nothing shows whether the changes took effect");
         return;
     }
 

@@ -5,6 +5,7 @@ void check_result_free(struct check_result *r) {
     free(r->name);
     free(r->detail);
     free(r->caveats);
+    notes_free(&r->notes);
     free(r->explanation);
     free(r->ops);
     picture_free(r->picture);
@@ -81,6 +82,16 @@ void result_caveat(struct check_result *out, const char *format, ...) {
     va_end(args);
     caveat_append(&out->caveats, clause);
     caveat_append(&out->detail, clause);
+    free(clause);
+}
+
+void result_note(struct check_result *out, enum note_kind kind, const char *format, ...) {
+    va_list args;
+    va_start(args, format);
+    char *clause = xvformat(format, args);
+    va_end(args);
+    result_caveat(out, "%s", clause);
+    notes_put(&out->notes, (struct note){kind, true, clause});
     free(clause);
 }
 

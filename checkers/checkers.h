@@ -31,6 +31,7 @@
  * the parts of a history in the search for a counterexample. checker_check then applies result_require_evidence. */
 #pragma once
 
+#include "base/notes.h"
 #include "checkers/model_options.h"
 #include "history/diagnosis.h"
 #include "history/history.h"
@@ -136,6 +137,7 @@ struct check_result { /* every check initialises this itself */
     bool weakened;      /* `detail` says that something was skipped, excused or relaxed, so brief output shows it */
     char *detail;       /* the reason in one line; owned */
     char *caveats;      /* the end of `detail` that result_caveat added; may be NULL; owned */
+    struct notes notes; /* the caveats that result_note added */
     const char *reason; /* for an unknown verdict: a constant phrase by which runs are grouped; may be NULL */
     char *explanation;  /* several lines of text; may be NULL; owned */
     /* The offending operations in order of invocation; owned. For an invalid verdict they are a minimal counterexample:
@@ -202,6 +204,8 @@ void result_require_reads(const struct history *h, const struct check_options *o
 /* Adds a clause to the reason: what the check dropped, guessed or ignored. It may be called before or after the verdict
  * is set. A clause that is repeated appears once. */
 void result_caveat(struct check_result *out, const char *format, ...) PRINTF_LIKE(2, 3);
+/* The same, for a clause that suites and hunts must show, too. */
+void result_note(struct check_result *out, enum note_kind kind, const char *format, ...) PRINTF_LIKE(3, 4);
 /* Names the kind of violation: "a watch missed a deletion". Hunts group failures by it, and shrinking keeps it, so it
  * must not contain keys, values, nodes or times. */
 void result_anomaly(struct check_result *out, const char *format, ...) PRINTF_LIKE(2, 3);

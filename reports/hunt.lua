@@ -69,11 +69,6 @@ function hunt.common_text(common)
     table.concat(common.any_of, " or "), common.other_seeds_with, text.plural(common.other_seeds, "other"))
 end
 
-function hunt.cut_text(seeds)
-  return ("the time of --for ran out during %s %s, which %s not count"):format(seeds[2] and "the seeds" or "seed",
-    table.concat(seeds, ", "), seeds[2] and "do" or "does")
-end
-
 function hunt.known_text(known)
   if known.count == 0 then return ('no seed had a cause with "%s"'):format(known.text) end
   local stuck = known.without_progress > 0
@@ -192,13 +187,13 @@ function hunt.write(h)
     command = h.command,
     groups_section(h, "Causes", "invalid", causes),
     known_section(h),
+    h.notes[1] and page.section { class = "unknown", title = "Notes", list.map(list.pluck(h.notes, "line"), html.p) },
     (h.failed_tests or "") ~= "" and page.section { title = "Tests that failed", html.pre(h.failed_tests) },
     h.untested[1] and page.section { class = "unknown", title = "Not tested", list.map(h.untested, html.p) },
     groups_section(h, "Undecided seeds", "unknown", by_count(h.undecided_reasons)),
     groups_section(h, "Seeds that did not exercise a check or a fault", "unknown", by_count(h.not_exercised_reasons)),
     h.coverage and coverage_section(h.coverage),
     moments_section(h),
-    page.notes(list.flat { h.warnings or {}, { h.cut_seeds[1] and hunt.cut_text(h.cut_seeds) } }),
   }
 end
 

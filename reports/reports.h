@@ -72,9 +72,11 @@ enum case_result { CASE_PASSED, CASE_FAILED, CASE_ERROR, CASE_SKIPPED, CASE_RESU
  * caller may append the paths of reports to the member "reports". The summary shows a passed case only if its
  * member "notable" is true. */
 json_t *test_case_json(const char *file, const char *name, double seconds, enum case_result result, const char *detail);
-int report_junit(const char *path, const json_t *cases, struct error *e);
-int report_summary(const char *path, const json_t *cases, struct error *e); /* appends */
-void report_annotations(FILE *out, const json_t *cases);
+/* `notes` is the key of that name in the result of a hunt or a suite, or NULL. */
+int report_junit(const char *path, const json_t *cases, const json_t *notes, struct error *e);
+int report_summary(const char *path, const json_t *cases, const json_t *notes, struct error *e); /* appends */
+void report_annotations(FILE *out, const json_t *cases, const json_t *notes);
+const char *note_line(const json_t *note); /* its text, with the number of its runs */
 
 /* Draws throughput and p99 latency over time as UTF-8 text of at most 14 lines and 78 columns, without gnuplot. */
 void report_terminal_plot(const struct history *h, uint64_t main_ns, struct buffer *out);

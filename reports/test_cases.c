@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/json.h"
 #include "reports/console.h"
+#include "reports/render.h"
 
 #define SHOWN_MAX 25u /* of each result */
 
@@ -19,6 +20,17 @@ json_t *test_case_json(const char *file, const char *name, double seconds, enum 
     return json_pack("{s:o, s:o, s:f, s:i, s:o, s:[]}", "file", json_string_nocheck(file), "name",
                      json_string_nocheck(name), "seconds", seconds, "result", (int)result, "detail",
                      json_string_nocheck(text_or(detail, "")), "reports");
+}
+
+const char *note_line(const json_t *note) {
+    return json_text_at(json_object_get(note, UNPRINTED), "line");
+}
+
+static const char *note_lines(const json_t *notes) {
+    struct buffer out = {0};
+    for (size_t i = 0; i < json_array_size(notes); i++)
+        buffer_printf(&out, "note: %s\n", note_line(json_array_get(notes, i)));
+    return text_finish(&out);
 }
 
 static enum case_result result_of(const json_t *test_case) {
@@ -72,8 +84,10 @@ static void add_junit_case(struct buffer *out, const json_t *c) {
  *| passed.
  *|
  *| An extra test case, `SCENARIO exercised`, says how many seeds exercised each check. If some check was never
- *| exercised, this test case is reported as an error, or as skipped if you pass `--max-unknown`. */
-int report_junit(const char *path, const json_t *cases, struct error *e) {
+ *| exercised, this test case is reported as an error, or as skipped if you pass `--max-unknown`.
+ *|
+ *| The [notes](runs.md#notes) are in the `system-out` element of the test suite. */
+int report_junit(const char *path, const json_t *cases, const json_t *notes, struct error *e) {
     size_t count = json_array_size(cases);
     double time = 0;
     for (size_t i = 0; i < count; i++) time += json_number_at(json_array_get(cases, i), "seconds");
@@ -85,6 +99,8 @@ int report_junit(const char *path, const json_t *cases, struct error *e) {
                   "    <properties><property name=\"harrow.version\" value=\"%s\"/></properties>\n",
                   totals, totals, count_cases(cases, CASE_SKIPPED), HARROW_VERSION);
     for (size_t i = 0; i < count; i++) add_junit_case(&out, json_array_get(cases, i));
+    if (json_array_size(notes))
+        buffer_printf(&out, "    <system-out>%s</system-out>\n", xml(without_attachments(note_lines(notes))));
     buffer_printf(&out, "  </testsuite>\n</testsuites>\n");
     int result = file_replace(path, &out, e);
     buffer_free(&out);
@@ -103,7 +119,7 @@ static void summarize_cases(FILE *out, const json_t *cases, enum case_result r) 
     if (count > SHOWN_MAX) fprintf(out, "And %zu more: %s.\n\n", count - SHOWN_MAX, words[r]);
 }
 
-int report_summary(const char *path, const json_t *cases, struct error *e) {
+int report_summary(const char *path, const json_t *cases, const json_t *notes, struct error *e) {
     FILE *out = fopen(path, "a");
     if (!out) return error_set(e, "cannot write %s: %s", path, strerror(errno));
     fprintf(out, "### harrow %s", HARROW_VERSION);
@@ -111,6 +127,7 @@ int report_summary(const char *path, const json_t *cases, struct error *e) {
         fprintf(out, "%s %zu %s", r ? "," : ":", count_cases(cases, r), words[r]);
     fputs("\n\n", out);
     for (enum case_result r = CASE_FAILED; r < CASE_RESULTS; r++) summarize_cases(out, cases, r);
+    if (json_array_size(notes)) fprintf(out, "<pre>%s</pre>\n\n", html(note_lines(notes)));
     summarize_cases(out, cases, CASE_PASSED);
     texts_free();
     return file_close(out) ? error_set(e, "cannot write %s: %s", path, strerror(errno)) : 0;
@@ -122,7 +139,7 @@ static const char *encoded(const char *text, const char *special) {
     return text_finish(&out);
 }
 
-void report_annotations(FILE *out, const json_t *cases) {
+void report_annotations(FILE *out, const json_t *cases, const json_t *notes) {
     size_t i, shown[CASE_RESULTS] = {0};
     const json_t *c;
     json_array_foreach(cases, i, c) {
@@ -134,5 +151,8 @@ void report_annotations(FILE *out, const json_t *cases) {
                 result_of(c) == CASE_SKIPPED ? "warning" : "error", encoded(file, "%\r\n:,"), line > 0 ? line : 1,
                 encoded(json_text_at(c, "name"), "%\r\n:,"), encoded(detail, "%\r\n"));
     }
+    json_array_foreach(notes, i, c) fprintf(out, "%s%s title=%s::%s\n", console_control("::"),
+                                            strcmp(json_text_at(c, "weight"), "limit") ? "notice" : "warning",
+                                            json_text_at(c, "id"), encoded(note_line(c), "%\r\n"));
     texts_free();
 }

@@ -172,7 +172,7 @@ static bool count_acquires(const struct lock_check *c, uint64_t *acquired, struc
                      role == LOCK_ACQUIRE ? "returned" : "has");
         return false;
     }
-    if (c->kind->tokens && *acquired && !any_token) result_caveat(out, "no acquire returned a token");
+    if (c->kind->tokens && *acquired && !any_token) result_note(out, NOTE_WEAKER_CHECK, "no acquire returned a token");
     return true;
 }
 

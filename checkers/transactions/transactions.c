@@ -163,7 +163,8 @@ static void conclude(struct tables *t, const struct graph *g, struct findings *f
     } else if (d == DECIDED_VALID) {
         set_valid(t, f, name, ruled_out, out);
         if (!(consistency_ruled_out(1u << G0, t->workload) >> model & 1))
-            result_caveat(out, "registers cannot show G0, so harrow checked only that each value read was written");
+            result_note(out, NOTE_WEAKER_CHECK,
+                        "registers cannot show G0, so harrow checked only that each value read was written");
     } else if (d == DECIDED_INVALID) {
         set_no_order(t, name, out);
     } else {

@@ -155,7 +155,7 @@ void print_sets(FILE *out, const struct script_set *sets, size_t count, uint64_t
 void print_header(FILE *out, const struct run_options *o);
 void print_verdict_lines(FILE *out, enum verdict verdict, const struct check_result *deciding); /* may be NULL */
 void print_result(const struct cli *c, const struct run_result *r, const struct run_options *o, bool only_verdict);
-void print_notes(const struct cli *c, const struct run_result *r);
+void print_notes(const struct cli *c, const struct run_result *r, bool after_checks);
 void print_result_json(const struct run_result *r, const struct run_options *o, const struct repeats *repeats);
 void print_indented(FILE *out, const char *text, const char *indent);
 void print_excerpt(const struct cli *c, const char *text, const char *indent, size_t lines); /* cuts it if brief */

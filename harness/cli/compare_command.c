@@ -36,7 +36,6 @@ static int print_results(const struct cli *c, const struct grid *s) {
     const char *form = c->given[OPTION_CSV] ? "csv" : c->verbose ? "whole" : "brief";
     bool cuts = cli_cuts_results(c) && !c->given[OPTION_CSV];
     if (cuts && !s->sweeps_count) form = "screen";
-    warnings_report(NULL, root);
     if (whole && !c->json)
         fputs(render_text(text_printf("compare.%s.%s", s->sweeps_count ? "sweep" : "terminal", form), root), stdout);
     fputs(render_text(cuts ? "compare.terminal.main_problems" : "compare.terminal.problems", root), out);

@@ -58,7 +58,7 @@ static void print_stored_run(const struct cli *c, const struct shrunk *s, const 
     FILE *out = cli_out(c);
     const char *folder = c->given[OPTION_OUT];
     if (*stored->run_id) fprintf(out, "stored   %s\n", stored->run_id);
-    print_notes(c, stored);
+    print_notes(c, stored, false);
     if (*stored->run_id && stored->verdict != VERDICT_INVALID &&
         !(repetition_interrupts(&s->options) && interrupt_count)) {
         fprintf(out, "warning: the shrunk run did not fail when harrow repeated it\n");

@@ -152,10 +152,10 @@ static int finish_failure(const struct cli *c, const struct hunt *h, struct run_
     return failed;
 }
 
-/* Warns if two runs of the first seed differ, and returns whether they do. A third-party program in simulated time may
+/* Adds a note if two runs of the first seed differ, and returns whether they do. A third-party program in simulated time may
  * do something that harrow does not control, and then its failures are not reproducible. With --for, a worker has made
  * the second run. */
-static bool repeat_first_seed(const struct cli *c, const struct hunt *h) {
+static bool repeat_first_seed(const struct cli *c, struct hunt *h) {
     if (h->failures || target_of(h->options.target)->runs_in_process || cli_real_time(c) || !h->first_hash)
         return false;
     struct run_result result = {0};
@@ -163,9 +163,10 @@ static bool repeat_first_seed(const struct cli *c, const struct hunt *h) {
     if (has_time(c) && !interrupt_count)
         differs |= run_once(&h->options, &result, NULL) == 0 && result.trace_hash != h->first_hash && !interrupt_count;
     if (differs) {
-        fprintf(cli_out(c),
-                "warning: two runs with seed %lu differ, so failures of this target may not be reproducible%s\n",
-                h->options.seed, h->code ? "; if it notices breakpoints, use --no-coverage" : "");
+        note_counts_add(&h->batch.notes, NOTE_RUNS_DIFFER,
+                        text_printf("two runs with seed %lu differ, so failures of this target may not be "
+                                    "reproducible%s",
+                                    h->options.seed, h->code ? "; if it notices breakpoints, use --no-coverage" : ""));
         find_difference(c, &h->options, NULL);
     }
     run_result_free(&result);
@@ -184,13 +185,6 @@ static void print_verdict(FILE *out, const json_t *hunt) {
             cli_verdict_text(cli_parse_verdict(json_text_at(hunt, "verdict")), out),
             json_integer_at(hunt, "seeds_known") ? ", except by known causes" : "");
     if (*why_unknown(hunt)) fprintf(out, "why      %s\n", why_unknown(hunt));
-    if (!*why_unknown(hunt) && json_integer_at(hunt, "faults") == 0)
-        fprintf(
-            out,
-            "note     no run had a fault; add a nemesis, or set the scenario's `faults` if it has that parameter\n");
-    const json_t *first_group = json_array_get(json_object_get(hunt, "test_failures"), 0);
-    if (first_group && !json_true_at(first_group, "allowed"))
-        fprintf(out, "note     the failed tests above may be bugs; without `allowed_failures`, they do not count\n");
 }
 
 static void print_hunt(const struct cli *c, json_t *hunt) {
@@ -204,9 +198,7 @@ static void print_hunt(const struct cli *c, json_t *hunt) {
             json_integer_at(more, "ops_ok"));
     if (!c->quiet) cpu_print(out, json_object_get(hunt, "cpu_seconds"));
     findings_print(out, json_object_get(hunt, "findings"));
-    warnings_report(out, hunt);
     if (json_true_at(hunt, "interrupted")) fprintf(out, "interrupted\n");
-    cli_print_text(c, "results.cut_seeds", hunt);
     if (failed) cli_print_text(c, "results.causes", hunt);
     cli_print_text(c, "results.known_causes", hunt);
     if (!c->quiet && (!failed || c->given[OPTION_KEEP_GOING]))
@@ -218,6 +210,7 @@ static void print_hunt(const struct cli *c, json_t *hunt) {
     }
     cli_print_text(c, "results.unknown_seeds", hunt);
     fputs(json_text_at(more, "failed_tests"), out);
+    note_counts_print(out, hunt, "note     ");
     if (!failed) print_verdict(out, hunt);
     fflush(out); /* show the summary now: repeating and shrinking may take long, or fail */
 }
@@ -246,7 +239,7 @@ static int write_junit(const char *path, json_t *hunt, struct error *e) {
     if (*why || !json_integer_at(hunt, "seeds_failed"))
         json_array_append_new(cases, test_case_json(file, "the hunt", json_number_at(hunt, "wall_seconds"),
                                                     *why ? CASE_ERROR : CASE_PASSED, why));
-    int failed = report_junit(path, cases, e);
+    int failed = report_junit(path, cases, json_object_get(hunt, "notes"), e);
     json_decref(cases);
     return failed;
 }
@@ -301,16 +294,18 @@ static int finish_hunt(const struct cli *c, struct hunt *h) {
     struct error e = {{0}};
     struct run_result stored = {0};
     int status;
-    bool merges = merges_shards(c);
-    h->contradicts_record = merges && repeat_first_seed(c, h);
+    h->contradicts_record = repeat_first_seed(c, h) && merges_shards(c);
     json_t *shrunk = NULL, *hunt = hunt_json(h, &status);
     const struct pool_report *f = h->failures;
     json_object_set_new(hunt, "coverage", hunt_code_result(h));
+    const json_t *first_group = json_array_get(json_object_get(hunt, "test_failures"), 0);
+    if (!f && first_group && !json_true_at(first_group, "allowed"))
+        note_counts_add(&h->batch.notes, NOTE_UNCOUNTED_TESTS, NULL);
+    note_counts_report(h->batch.notes, hunt);
     print_hunt(c, hunt);
     if (c->given[OPTION_JUNIT] && write_junit(c->given[OPTION_JUNIT], hunt, &e))
         status = cli_write_failed(status, c, &e);
     if (f && finish_failure(c, h, &stored, &shrunk, &e)) status = cli_write_failed(status, c, &e);
-    if (!merges) repeat_first_seed(c, h);
     enum verdict verdict = cli_parse_verdict(json_text_at(hunt, "verdict"));
     if (f && stored.verdict != verdict) /* a higher seed is worse */
         fprintf(cli_out(c), "\nverdict  %s: %lu seed%s failed in the hunt, although the run above is %s\n",
@@ -333,7 +328,8 @@ static int finish_hunt(const struct cli *c, struct hunt *h) {
 }
 
 /* Adds the parameter `workload`, which the default scenario needs for a node program. */
-static int choose_node_workload(const struct cli *c, struct source *source, struct run_options *o, struct error *e) {
+static int choose_node_workload(const struct cli *c, struct source *source, struct hunt *h, struct error *e) {
+    struct run_options *o = &h->options;
     if (c->arguments_count || !target_of(o->target)->maelstrom_workloads) return 0;
     if (!sets_find(o->sets, o->sets_count, "workload")) {
         const char *found = prepare_process(o, e) ? NULL : hunt_find_workload(o, e);
@@ -341,8 +337,7 @@ static int choose_node_workload(const struct cli *c, struct source *source, stru
         source->sets[o->sets_count++] = (struct script_set){"workload", found};
         fprintf(cli_out(c), "note     the node serves the workload %s; --set workload=NAME chooses another\n", found);
     }
-    if (!sets_find(o->sets, o->sets_count, "faults"))
-        fprintf(cli_out(c), "note     no node is killed; --set faults=any,kill,power adds that\n");
+    if (!sets_find(o->sets, o->sets_count, "faults")) note_counts_add(&h->batch.notes, NOTE_FAULTS_LEFT_OUT, NULL);
     return 0;
 }
 
@@ -368,7 +363,8 @@ static uint32_t unrequested_fault(const struct cli *c, const struct run_options 
 
 /* Leaves out that kind if the machine lacks it. As a parameter, this is part of each command that repeats a run, so a
  * seed means the same scenario on other machines. */
-static int adapt_to_machine(const struct cli *c, struct source *source, struct run_options *o, struct error *e) {
+static int adapt_to_machine(const struct cli *c, struct source *source, struct hunt *h, struct error *e) {
+    struct run_options *o = &h->options;
     enum backend backend = backend_of(target_of(o->target), o->world, &o->hosts);
     if (backend == BACKEND_SIMULATOR || backend == BACKEND_HOSTS) return 0;
     const struct capability *row = capability_first(unrequested_fault(c, o));
@@ -384,7 +380,8 @@ static int adapt_to_machine(const struct cli *c, struct source *source, struct r
     while (slot < source->sets + o->sets_count && strcmp(slot->key, set.key) != 0) slot++;
     o->sets_count += slot == source->sets + o->sets_count;
     *slot = set;
-    fprintf(cli_out(c), "note     %s are left out (--set %s=%s): %s\n", row->name, set.key, set.value, why);
+    note_counts_add(&h->batch.notes, NOTE_FAULTS_LEFT_OUT,
+                    text_printf("%s are left out (--set %s=%s): %s", row->name, set.key, set.value, why));
     return 0;
 }
 
@@ -407,11 +404,10 @@ static bool leaves_out_overload(const struct cli *c, const struct run_options *o
 
 static int prepare_hunt(const struct cli *c, struct source *source, struct hunt *h, struct error *e) {
     struct run_options *o = &h->options;
-    struct script *script;
     *o = source_routed_options(source, &h->batch.request);
     o->seed = h->batch.seeds.first;
     o->report = cli_real_time(c) && !c->given[OPTION_NO_REPORT];
-    if (choose_node_workload(c, source, o, e) || adapt_to_machine(c, source, o, e)) return -1;
+    if (choose_node_workload(c, source, h, e) || adapt_to_machine(c, source, h, e)) return -1;
     add_early_stop(c, source, o);
     if (!c->quiet) {
         fprintf(cli_out(c), "first seed %lu\n", o->seed);
@@ -425,13 +421,8 @@ static int prepare_hunt(const struct cli *c, struct source *source, struct hunt 
         fprintf(cli_out(c),
                 "note     --time only moves the end of each run; --set time=%g also plans the faults for it\n",
                 (double)o->time_ns / 1e9);
-    if (cli_check_write_option(c, o, e) || scenario_check(o, &script, e)) return -1;
-    const char *note = scenario_size_warning(script_scenario(script), o->target);
-    if (note) fprintf(cli_out(c), "note     %s\n", note);
-    if (leaves_out_overload(c, o) && !c->quiet)
-        fprintf(cli_out(c), "note     with --set, no seed tests overload or is a focused run; "
-                            "see harrow help overload and harrow help focus\n");
-    script_free(script);
+    if (cli_check_write_option(c, o, e) || scenario_check(o, NULL, e)) return -1;
+    if (leaves_out_overload(c, o)) note_counts_add(&h->batch.notes, NOTE_NO_FOCUSED_RUNS, NULL);
     if (prepare_process(o, e)) return -1;
     shard_add_input(c->shard, o);
     return shard_open(c->shard, cli_out(c), e) || ((c->given[OPTION_OUT] || cli_real_time(c)) && cli_check_rundb(c, e));

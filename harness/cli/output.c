@@ -241,10 +241,12 @@ static void print_run_details(const struct cli *c, const struct run_result *r) {
     print_lines(out, r->outages, cuts ? (struct excerpt){"", EXPLANATION_LINES, 1, 1} : (struct excerpt){"", SIZE_MAX});
 }
 
-void print_notes(const struct cli *c, const struct run_result *r) {
+void print_notes(const struct cli *c, const struct run_result *r, bool after_checks) {
     FILE *out = cli_out(c);
-    for (size_t i = 0; i < json_array_size(r->warnings); i++) {
-        const char *note = json_string_value(json_array_get(r->warnings, i));
+    bool has_whole_checks = after_checks && (r->verdict == VERDICT_VALID || !cli_cuts_results(c));
+    for (size_t i = 0; i < r->notes.count; i++) {
+        const char *note = r->notes.items[i].text;
+        if (r->notes.items[i].is_in_check && has_whole_checks) continue;
         fputs("note     ", out);
         if (cli_cuts_results(c) && !strchr(note, '`')) /* a command stays on one line, so that it can be copied */
             print_wrapped(out, note, strlen(note), strlen("note     "), SIZE_MAX);
@@ -268,7 +270,7 @@ void print_result(const struct cli *c, const struct run_result *r, const struct 
             fprintf(out, "program  %s\n", program_text(json_array_get(r->programs, i)).text);
         cpu_print(out, r->cpu);
     }
-    print_notes(c, r);
+    print_notes(c, r, !only_verdict);
     print_verdict_lines(out, r->verdict, run_deciding_check(r));
     fputs("why      ", out);
     finish_line(out, r->why);

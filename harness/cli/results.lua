@@ -199,12 +199,6 @@ local function print_common(out, common)
   out:line("    to avoid it: %s", common.avoid)
 end
 
-function results.cut_seeds(out, hunt)
-  if hunt.cut_seeds[1] then out:line("note     %s", hunt_report.cut_text(hunt.cut_seeds)) end
-  local cut = hunt.seeds_over_budget
-  if cut > 0 then out:line("note     %d run%s cut at the budget of events", cut, cut == 1 and " was" or "s were") end
-end
-
 function results.known_causes(out, hunt)
   if next(hunt.known) then out:line("known causes, which do not fail the hunt:") end
   for _, name in ipairs(list.keys(hunt.known)) do

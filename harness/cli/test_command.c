@@ -88,7 +88,6 @@ static void print_test(FILE *out, const json_t *test, bool verbose) {
     if (invalid || undecided || broken)
         fprintf(out, " (%lld invalid, %lld undecided, %lld not completed)", invalid, undecided, broken);
     fputc('\n', out);
-    if (json_string_at(more, "note")) fprintf(out, "    note: %s\n", json_string_at(more, "note"));
     print_indented(out, json_string_at(more, "regression"), "    ");
     print_indented(out, json_string_at(more, "expected_note"), "    ");
     print_indented(out, json_string_at(more, "exercises"), "    ");
@@ -100,8 +99,7 @@ static void print_test(FILE *out, const json_t *test, bool verbose) {
 
 static bool has_news(const json_t *test) {
     return cli_parse_verdict(json_text_at(test, "verdict")) != VERDICT_VALID || json_integer_at(test, "unknown") ||
-           is_weak(test) || json_array_size(json_object_get(test, "findings")) ||
-           json_string_at(json_object_get(test, UNPRINTED), "note");
+           is_weak(test) || json_array_size(json_object_get(test, "findings"));
 }
 
 static void on_test(void *ctx, const struct test *t) {
@@ -133,7 +131,8 @@ static void print_end(FILE *out, const json_t *suite) {
     fprintf(out, "%lu run%s of %zu test%s in %.1f s%s\n", runs, plural(runs), count, plural(count),
             json_number_at(suite, "wall_seconds"), interrupt_count ? ", interrupted" : "");
     print_indented(out, (char *)lines.data, "    ");
-    print_indented(out, json_string_at(more, "notes"), "    ");
+    print_indented(out, json_string_at(more, "remarks"), "    ");
+    note_counts_print(out, suite, "note     ");
     fflush(out);
     fprintf(out, "verdict  %s\n", cli_verdict_text(cli_parse_verdict(json_text_at(suite, "verdict")), out));
     buffer_free(&lines);
@@ -153,6 +152,11 @@ static void log_test(const struct cli *c, const struct run_options *o, const jso
     buffer_printf(&why, "%s%s", why.size ? "\n" : "", json_text_at(more, "as_expected"));
     buffer_printf(&why, "%s%s", json_text_at(more, "regression"), json_text_at(more, "exercises"));
     if (baseline == CASE_FAILED || baseline == CASE_ERROR) buffer_printf(&why, "%s", json_text_at(test, "baseline"));
+    for (size_t i = 0; i < json_array_size(json_object_get(test, "notes")); i++) {
+        bool is_open = why.size && why.data[why.size - 1] != '\n';
+        buffer_printf(&why, "%snote: %s\n", is_open ? "\n" : "",
+                      note_line(json_array_get(json_object_get(test, "notes"), i)));
+    }
     cli_log_result(c, file, o,
                    json_pack("{s:o, s:f, s:s, s:I, s:s, s:O}", "why", json_text((char *)why.data), "wall_seconds",
                              json_number_at(test, "seconds"), "verdict", json_text_at(test, "verdict"), "seeds",
@@ -229,8 +233,10 @@ static void add_left_out_case(json_t *cases, const json_t *left_out) {
     free(name);
 }
 
-static json_t *collect_cases(const struct suite *s) {
+/* The caller frees the cases and *notes. */
+static json_t *collect_cases(const struct suite *s, json_t **notes) {
     json_t *cases = json_array(), *suite = suite_json(s, true);
+    *notes = json_incref(json_object_get(suite, "notes"));
     const char *problem = json_string_at(json_object_get(suite, UNPRINTED), "problem");
     for (size_t i = 0; i < s->count; i++) add_test_cases(cases, json_array_get(json_object_get(suite, "scenarios"), i));
     for (size_t i = 0; i < json_array_size(s->left_out); i++) add_left_out_case(cases, json_array_get(s->left_out, i));
@@ -258,8 +264,9 @@ static void on_tick(void *ctx) {
         print_running(&k->suite, cli_out(k->c));
     }
     if (!junit || now_ns < k->next_junit_ns || (lstat(junit, &info) == 0 && !S_ISREG(info.st_mode))) return;
-    json_t *cases = collect_cases(&k->suite);
-    report_junit(junit, cases, NULL); /* only the final write reports errors */
+    json_t *notes, *cases = collect_cases(&k->suite, &notes);
+    report_junit(junit, cases, notes, NULL); /* only the final write reports errors */
+    json_decref(notes);
     json_decref(cases);
     k->next_junit_ns = now_ns + NS_PER_S / 2 + 50 * (monotonic_ns() - now_ns);
 }
@@ -284,11 +291,6 @@ static int run_suite(const struct cli *c, struct suite *s) {
         write_failed |= interrupt_count < 2 && cli_write_index(c, &e);
         cli_warn_if_rundb_large(c);
     }
-    warnings_report(cli_out(c), suite);
-    size_t left_out = json_array_size(s->left_out);
-    if (left_out)
-        fprintf(cli_out(c), "note     %zu test%s could not run here, and %s left out\n", left_out, plural(left_out),
-                left_out == 1 ? "was" : "were");
     print_end(cli_out(c), suite);
     cli_print_json(c, suite);
     return write_failed ? cli_write_failed(status, c, &e) : status;
@@ -326,10 +328,11 @@ static int test_scenarios(struct cli *c) {
     k.next_junit_ns = 0;
     bool refused = prepare_suite(c, &k.suite);
     int status = refused ? cli_fail(EXIT_USAGE, c, &k.suite.error) : run_suite(c, &k.suite);
-    json_t *cases = junit || summary ? collect_cases(&k.suite) : NULL;
-    if (junit && report_junit(junit, cases, &e)) status = cli_write_failed(status, c, &e);
-    if (summary && getenv("GITHUB_ACTIONS")) report_annotations(cli_out(c), cases);
-    if (summary && report_summary(summary, cases, &e) && !refused) status = cli_write_failed(status, c, &e);
+    json_t *notes = NULL, *cases = junit || summary ? collect_cases(&k.suite, &notes) : NULL;
+    if (junit && report_junit(junit, cases, notes, &e)) status = cli_write_failed(status, c, &e);
+    if (summary && getenv("GITHUB_ACTIONS")) report_annotations(cli_out(c), cases, notes);
+    if (summary && report_summary(summary, cases, notes, &e) && !refused) status = cli_write_failed(status, c, &e);
+    json_decref(notes);
     json_decref(cases);
     suite_free(&k.suite);
     return status;

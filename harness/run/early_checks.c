@@ -214,19 +214,15 @@ void early_checks_end(struct runner *r) {
     reap_child(r->early);
 }
 
-void early_checks_warn(const struct runner *r, struct run_result *out) {
+void early_checks_note(const struct runner *r, struct run_result *out) {
     const struct early_checks *x = r->early;
-    struct error text = {{0}};
-    run_result_warn(out, x->problem.text);
-    if (r->failed_fast_ns) {
-        error_set(&text, "--fail-fast ended the main phase after %.1f of %g s, because the `%s` check had failed",
-                  ns_to_seconds(r->failed_fast_ns), ns_to_seconds(r->time_ns), x->last.check);
-        run_result_warn(out, text.text);
-    }
-    /* For example, a host may have been lost since. */
-    if (r->seen.early.detail && out->verdict != VERDICT_INVALID) {
-        error_set(&text, "the checks at the end could not confirm a violation that harrow found at %.1f s: %s: %s",
-                  ns_to_seconds(r->seen.early.found_ns), x->last.check, x->last.detail);
-        run_result_warn(out, text.text);
-    }
+    notes_printf(&out->notes, NOTE_NO_EARLY_CHECKS, "%s", x->problem.text);
+    if (r->failed_fast_ns)
+        notes_printf(&out->notes, NOTE_FAILED_FAST,
+                     "--fail-fast ended the main phase after %.1f of %g s, because the `%s` check had failed",
+                     ns_to_seconds(r->failed_fast_ns), ns_to_seconds(r->time_ns), x->last.check);
+    if (r->seen.early.detail && out->verdict != VERDICT_INVALID) /* for example, a host may have been lost since */
+        notes_printf(&out->notes, NOTE_UNCONFIRMED,
+                     "the checks at the end could not confirm a violation that harrow found at %.1f s: %s: %s",
+                     ns_to_seconds(r->seen.early.found_ns), x->last.check, x->last.detail);
 }

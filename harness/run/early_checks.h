@@ -30,4 +30,4 @@ struct early_checks {
 void early_checks_begin(struct runner *r);
 void early_checks_step(struct runner *r); /* call it after each slice; it may lower r->loop.until_ns */
 void early_checks_end(struct runner *r);  /* waits for a child process to die, so call it after the last phase */
-void early_checks_warn(const struct runner *r, struct run_result *out); /* needs the verdict */
+void early_checks_note(const struct runner *r, struct run_result *out); /* needs the verdict */

@@ -113,7 +113,7 @@ static void watch_restarts(struct runner *r) {
 void early_stop_end(struct runner *r) {
     if (!r->stop->loop_ns || r->stopped_ns) return;
     if (recovery_gave_up(r->recovery))
-        world_warn(r->world, "a node was in a restart loop, so harrow ended the main phase early");
+        world_note(r->world, NOTE_RESTART_LOOP);
     else
         r->stopped_ns = r->stop->loop_ns;
 }

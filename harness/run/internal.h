@@ -53,9 +53,7 @@ void runner_free_world(struct runner *r);
 
 int run_refuse(const struct run_options *o, const struct scenario *s, struct error *e);
 
-/* The first warnings are stored with the run, and a batch of runs passes them on. It finds the others by itself. */
-void run_collect_warnings(const struct runner *r, const struct attempt *a, struct run_result *out);
-void run_add_own_warnings(const struct runner *r, struct run_result *out);
+void run_collect_notes(const struct runner *r, const struct attempt *a, struct run_result *out); /* needs the verdict */
 
 /* Runs the main phase and the recovery. The outcome is in r->halt, the observations and the history. */
 void phases_run(struct runner *r);

@@ -123,9 +123,8 @@ static struct outcome judge_and_store(struct runner *r, const struct attempt *a,
                         .doubts_start = has_unready_node && out->verdict != VERDICT_VALID && !r->interrupted_ns};
     out->wall_seconds = (double)(monotonic_ns() - r->wall_start_ns) / 1e9;
 
-    run_collect_warnings(r, a, out);
+    run_collect_notes(r, a, out);
     record_finish(r, out);
-    run_add_own_warnings(r, out);
     return x;
 }
 

@@ -132,8 +132,7 @@ struct run_result {
     size_t checks_count;
     char run_id[128];      /* "" if the run was not stored */
     char report_path[512]; /* "" if no report was written */
-    json_t *warnings;      /* texts for the user, for example that plots are missing; or NULL */
-    size_t batch_warnings; /* how many of them a batch of runs passes on; it finds the later ones by itself */
+    struct notes notes;
     uint64_t ops_ok, ops_fail, ops_info, faults;
     struct failures failures; /* why operations did not end ok */
     char *outages;            /* of a stored run: as report_outages_text returns */
@@ -207,9 +206,8 @@ void step_trial_describe(const struct step_trial *trial, struct buffer *out); /*
 uint32_t run_refused_steps(const struct run_options *o, bool may_try);
 const char *run_steps_note(const struct run_options *o); /* describes that trial; NULL if there was none */
 
-/* Returns a warning if this number of nodes is a poor choice for a test with faults, or else NULL. */
-const char *run_size_warning(const struct target *target, const struct world_config *w);
-void run_result_warn(struct run_result *r, const char *text); /* does nothing for NULL and "" */
+json_t *note_json(enum note_kind kind, const char *text); /* id, weight and text */
+json_t *notes_json(const struct notes *n);                /* an array of those */
 void run_result_free(struct run_result *r);
 double run_per_operation(const struct run_result *r, uint64_t count); /* 0 if there was no operation */
 void run_result_json(const struct run_result *r, const struct run_options *o, struct buffer *out); /* run --json */

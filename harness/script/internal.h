@@ -145,9 +145,9 @@ struct script_nemeses {
     bool stopped, reseeded;
     bool looks_ahead; /* see lookahead.c */
     struct unprepared_need unprepared;
-    uint32_t asked;        /* the capabilities that the nemeses have asked for */
-    uint32_t refused;      /* for script_refused_needs */
-    json_t *warnings;      /* for script_warning */
+    uint32_t asked;   /* the capabilities that the nemeses have asked for */
+    uint32_t refused; /* for script_refused_needs */
+    struct notes notes;
     int64_t parts_waiting; /* how many parts of staggered faults wait for their turn */
 };
 

@@ -253,7 +253,7 @@ void script_free(struct script *s) {
     json_decref(s->load.own_params);
     free(s->load.betweens);
     nemesis_log_free(&s->log);
-    json_decref(s->nemeses.warnings);
+    notes_free(&s->nemeses.notes);
     free(s);
 }
 

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "base/json.h"
+#include "base/notes.h"
 #include "checkers/checkers.h"
 #include "harness/script/workloads/generator.h"
 #include "harness/worlds/settings.h"
@@ -256,7 +257,7 @@ uint32_t script_refused_needs(const struct script *s); /* the capabilities that 
 
 /* Makes nemeses and workload use this seed from now on, and delays the events of timelines by a random time. */
 void script_reseed(struct script *s, uint64_t seed);
-const char *script_warning(const struct script *s, size_t index); /* about a mistake of a nemesis; NULL past the last */
+const struct notes *script_notes(const struct script *s);
 /* Returns the scenario's text with the results of drawn(), between() and anything {}, or NULL if it calls
  * between() in a loop or in a required file. `text` is the content of its file. The caller frees the result. */
 char *script_drawn_text(const struct script *s, struct bytes text);

@@ -127,11 +127,6 @@ int scenario_check(const struct run_options *o, struct script **loaded, struct e
     return s ? 0 : -1;
 }
 
-const char *scenario_size_warning(const struct scenario *s, const char *target) {
-    if (!s->nemeses || s->drawn) return NULL;
-    return run_size_warning(target_of(target), &s->world);
-}
-
 static int prepare_for_programs(const struct target *t, bool real_time, struct error *e) {
     struct error why;
     bool is_first = !namespaces_inside() && !namespaces_skipped();
@@ -187,7 +182,9 @@ int batch_run(struct run_batch *b, struct pool p, struct error *e) {
     p.shard = b->shard;
     if (b->shard) b->shard->real_time = b->real_time;
     catch_interrupts();
+    b->claimed_notes = tally_new(NOTE_CLAIMS_BYTES);
     int failed = pool_run(&p, e);
+    tally_free(b->claimed_notes);
     progress_show("summing up");
     b->ended = true;
     b->wall_seconds = batch_seconds(b) + (b->shard ? ns_to_seconds(b->shard->spent_ns) : 0);

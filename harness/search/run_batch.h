@@ -4,7 +4,7 @@
 #pragma once
 
 #include "harness/replay/replay.h"
-#include "harness/search/search.h"
+#include "harness/search/note_counts.h"
 #include "harness/worlds/hosts/programs.h"
 
 struct run_request {            /* what a command line, or a scenario's pragma, asks of the runs */
@@ -36,7 +36,6 @@ struct run_options source_routed_options(struct source *s, const struct run_requ
 const char *sets_find(const struct script_set *sets, size_t count, const char *key); /* returns the value, or NULL */
 /* Checks that the scenario loads with these options. If `loaded` is not NULL, the caller gets and frees the script. */
 int scenario_check(const struct run_options *o, struct script **loaded, struct error *e);
-const char *scenario_size_warning(const struct scenario *s, const char *target); /* see run_size_warning */
 /* Loads the target, and enters namespaces if the nodes are processes. That forks, so call it before you open anything
  * that the parent must not share. */
 int prepare_process(const struct run_options *o, struct error *e);
@@ -57,11 +56,13 @@ struct run_batch {
     uint64_t for_ns;     /* 0: no time limit */
     struct shard *shard; /* NULL unless this is a shard or a merge */
     int (*load_source)(struct source *s, const char *name, struct error *e);
-    FILE *out; /* for notes */
+    FILE *out;     /* for progress */
+    json_t *notes; /* counts, as in note_counts.h; the owner of the batch frees them */
 
     /* batch_run sets the remaining members. */
     uint64_t start_wall_ns;
     struct pool_totals totals;
+    struct tally *claimed_notes; /* for worker_store_for_notes */
     bool ended;
     double wall_seconds; /* includes the earlier starts of a shard */
 };

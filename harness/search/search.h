@@ -2,6 +2,7 @@
  *
  *   worker_pool.c  manages the worker processes
  *   worker.c       runs one scenario in a worker, and measures its figures
+ *   note_counts.h  takes the notes of many runs to the result
  *   tally.h        counts named things over the runs of all workers
  *   run_batch.h    declares what hunt/, suite/ and compare/ share: their options, progress, shards and exit status
  *   shrink/        searches for a smaller failing run, and turns it into a regression test
@@ -48,7 +49,7 @@ struct pool_report {
     char run[128];           /* the id of the run, if it was stored */
     bool measured;           /* `figures` is set */
     double figures[KEY_FIGURES];
-    char findings[2048]; /* for findings_collect, warnings_collect and report_violation */
+    char findings[2048]; /* for findings_collect, note_counts_add_run and report_violation */
 };
 #define POOL_NO_INDEX UINT64_MAX
 struct pool_totals { /* of the reports so far */
@@ -87,6 +88,10 @@ const struct history *worker_run(const char *rundb_path, const struct run_option
 /* Returns the result of the last run whose caller did not take it. It is valid until the next such run. */
 const struct run_result *worker_last_result(void);
 const struct history *worker_last_history(void);
+/* Runs the last seed again to store it, if it is the first with a note that has NOTE_KEEPS_RUN. Sets r->run then. */
+struct tally;
+void worker_store_for_notes(struct tally *claimed, const char *rundb_path, struct run_options o,
+                            const volatile sig_atomic_t *interrupted, struct pool_report *r);
 /* Like worker_run, but also computes the run's figures. */
 void worker_measure(const char *rundb_path, const struct run_options *o, const volatile sig_atomic_t *interrupted,
                     struct pool_report *out, struct measured *m);
@@ -96,11 +101,6 @@ void worker_measure(const char *rundb_path, const struct run_options *o, const v
 bool report_violation(const struct pool_report *r, size_t number, struct pool_report *out);
 /* Adds the findings of a run to the array *all, which it creates if needed: kind, program, what, seed and seeds. */
 void findings_collect(json_t **all, const struct pool_report *r, uint64_t seed);
-/* The pool collects the warnings from all reports. If there are any, warnings_report prints them,
- * unless `out` is NULL, and adds them to the result as "warnings". */
-void warnings_collect(const struct pool_report *r);
-void warnings_add(const char *text); /* one of the batch as a whole */
-void warnings_report(FILE *out, json_t *result);
 
 /* Returns the value of observers.interrupts for a run that repeats a failure. A bundled target's run is quick, so it
  * is finished; that of a third-party system may take minutes. */

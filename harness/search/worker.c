@@ -5,17 +5,15 @@
 #include <sys/param.h>
 
 #include "harness/run/judge/judge.h"
+#include "harness/search/note_counts.h"
 
 #define VIOLATIONS_BYTES_MAX 1400u /* of pool_report.findings */
 #define REASON_BYTES_MAX 160u      /* of each further violation; its stored run has the rest */
-#define WARNINGS_MAX 40            /* the text of a warning may differ from run to run */
 
 /* A worker reuses the runner and the run database for all its runs. */
 static struct runner *runner;
 static struct rundb *rundb;
 static struct run_result last_result;
-
-static json_t *warnings; /* of all workers, each once; only their parent has them */
 
 void worker_reset(void) {
     runner = NULL;
@@ -73,15 +71,13 @@ bool report_violation(const struct pool_report *r, size_t number, struct pool_re
 }
 
 /* Packs into the report the simulated kernel's findings as arrays, then the further violations as objects, and then
- * the warnings that fit as strings. */
+ * the notes. */
 static void findings_pack(const struct run_result *r, struct pool_report *out) {
-    static const char cut[] = "a run has more warnings than fit here; run a seed to see all of them";
-    static const char more[] = "a run has more violations than fit here; run a failing seed to see all of them";
-    const size_t room = sizeof out->findings - sizeof cut - strlen(",\"\"");
+    const size_t room = sizeof out->findings - 1;
     bool has_more;
     json_t *packed = json_array(), *violations = further_violations(r, &has_more);
-    if (has_more) json_array_append_new(violations, json_string(more));
-    size_t kernel_room = room - json_dumpb(violations, NULL, 0, JSON_COMPACT);
+    if (has_more) json_array_append_new(violations, json_integer(NOTE_MORE_VIOLATIONS));
+    size_t kernel_room = room - notes_bytes_min(&r->notes) - json_dumpb(violations, NULL, 0, JSON_COMPACT);
     for (int kind = FINDING_KINDS - 1; kind >= 0; kind--) { /* the gravest first, in case not all of them fit */
         for (size_t i = 0; i < json_array_size(r->findings); i++) {
             const json_t *f = json_array_get(r->findings, i);
@@ -99,12 +95,7 @@ static void findings_pack(const struct run_result *r, struct pool_report *out) {
     }
     json_array_extend(packed, violations);
     json_decref(violations);
-    for (size_t i = 0; i < r->batch_warnings; i++) {
-        json_array_append(packed, json_array_get(r->warnings, i));
-        if (json_dumpb(packed, NULL, 0, JSON_COMPACT) <= room) continue;
-        json_array_set_new(packed, json_array_size(packed) - 1, json_string(cut));
-        break;
-    }
+    notes_pack(&r->notes, packed, room);
     if (json_array_size(packed))
         out->findings[json_dumpb(packed, out->findings, sizeof out->findings, JSON_COMPACT)] = 0;
     json_decref(packed);
@@ -136,34 +127,6 @@ void findings_collect(json_t **all, const struct pool_report *r, uint64_t seed) 
         json_object_set_new(known, "seeds", json_integer(seeds + 1));
     }
     json_decref(packed);
-}
-
-void warnings_add(const char *text) {
-    if (!warnings) warnings = json_object();
-    json_object_set_new(warnings, text, json_string(text));
-}
-
-void warnings_collect(const struct pool_report *r) {
-    json_t *item, *packed = *r->findings ? json_loads(r->findings, 0, NULL) : NULL;
-    size_t i;
-    json_array_foreach(packed, i, item) {
-        if (!json_is_string(item)) continue;
-        const char *text = json_string_value(item);
-        if (json_object_size(warnings) >= WARNINGS_MAX && !json_object_get(warnings, text))
-            text = "the runs have more warnings; run a seed to see all of its own";
-        warnings_add(text);
-    }
-    json_decref(packed);
-}
-
-void warnings_report(FILE *out, json_t *result) {
-    const char *text;
-    json_t *item;
-    if (warnings) json_object_set_new(result, "warnings", json_array());
-    json_object_foreach(warnings, text, item) {
-        if (out) fprintf(out, "note     %s\n", text);
-        json_array_append(json_object_get(result, "warnings"), item);
-    }
 }
 
 static void record_unknown_checks(const struct run_result *r, struct pool_report *out) {
@@ -210,7 +173,7 @@ void worker_describe(const struct run_result *r, struct pool_report *out) {
     snprintf(out->invariant, sizeof out->invariant, "%s", r->invariant);
     record_unknown_checks(r, out);
     out->is_over_budget = r->is_over_budget;
-    if (json_array_size(r->findings) || r->batch_warnings || r->verdict == VERDICT_INVALID) findings_pack(r, out);
+    if (json_array_size(r->findings) || r->notes.count || r->verdict == VERDICT_INVALID) findings_pack(r, out);
     out->lies_in = deciding ? deciding->lies_in : 0;
     out->seen_through = deciding ? deciding->seen_through : 0;
     out->events = r->events;
@@ -256,6 +219,15 @@ const struct history *worker_run(const char *rundb_path, const struct run_option
     worker_describe(r, out);
     if (!result) keep_result(&own);
     return runner_history(runner);
+}
+
+void worker_store_for_notes(struct tally *claimed, const char *rundb_path, struct run_options o,
+                            const volatile sig_atomic_t *interrupted, struct pool_report *r) {
+    if (*interrupted || !notes_claim_run(claimed, &last_result) || *r->run) return;
+    struct pool_report stored = {0};
+    o.report = true;
+    if (worker_run(rundb_path, &o, o.seed, interrupted, &stored, NULL) && !*interrupted)
+        memcpy(r->run, stored.run, sizeof r->run);
 }
 
 static double quorum_round_trip_ms(const struct regions *all, uint32_t from, uint32_t nodes) {

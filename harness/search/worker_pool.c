@@ -158,7 +158,6 @@ static void wait_for_worker(struct pool_state *r, uint32_t worker) {
 }
 
 static void deliver_report(struct pool_state *r, const struct pool_report *report) {
-    warnings_collect(report);
     r->totals->done++;
     r->totals->crashed += report->crashed;
     r->totals->refused += report->refused;

@@ -11,6 +11,7 @@
 #include "base/cluster/error_kind.h"
 #include "base/cluster/members.h"
 #include "base/cluster/shape.h"
+#include "base/notes.h"
 #include "harness/worlds/capabilities.h"
 #include "harness/worlds/node_events.h"
 #include "harness/worlds/node_states.h"
@@ -163,24 +164,24 @@ struct world_counters { /* totals over all nodes; counting starts before time 0 
 #define COUNT_UNKNOWN UINT64_MAX
 
 struct trace_note { /* one line of the trace as data */
-    enum note_kind {
-        NOTE_STEP,        /* the node gets an input; the following notes are its reaction */
-        NOTE_EFFECT,      /* an ordinary effect of the node, such as a log append */
-        NOTE_RARE_EFFECT, /* a rare effect: a new role, a truncation or an installed snapshot */
-        NOTE_SEND,
-        NOTE_DOWN,    /* the node dies */
-        NOTE_STATE,   /* the node's state after a step; has no line in the trace */
-        NOTE_ENDED,   /* an operation ends */
-        NOTE_MEMBERS, /* an effect: the node uses another configuration */
-        NOTE_LOST,    /* a message does not reach its receiver, although it left */
-        NOTE_DURABLE, /* the node's writes up to the number `index` are durable; has no line in the trace */
+    enum traced_kind {
+        TRACED_STEP,        /* the node gets an input; the following notes are its reaction */
+        TRACED_EFFECT,      /* an ordinary effect of the node, such as a log append */
+        TRACED_RARE_EFFECT, /* a rare effect: a new role, a truncation or an installed snapshot */
+        TRACED_SEND,
+        TRACED_DOWN,    /* the node dies */
+        TRACED_STATE,   /* the node's state after a step; has no line in the trace */
+        TRACED_ENDED,   /* an operation ends */
+        TRACED_MEMBERS, /* an effect: the node uses another configuration */
+        TRACED_LOST,    /* a message does not reach its receiver, although it left */
+        TRACED_DURABLE, /* the node's writes up to the number `index` are durable; has no line in the trace */
     } kind;
     uint64_t time_ns;
     uint8_t node, peer;     /* endpoints; the peer sent or gets the message */
     uint64_t message;       /* the number of the message (STEP, SEND; 0 for other inputs) or operation (ENDED) */
-    const char *text;       /* for NOTE_STATE: the protocol's word for a term, as a static string */
-    struct frame_fate fate; /* for NOTE_SEND: what the network does with the message */
-    uint8_t role;           /* for NOTE_STATE: the node's role */
+    const char *text;       /* for TRACED_STATE: the protocol's word for a term, as a static string */
+    struct frame_fate fate; /* for TRACED_SEND: what the network does with the message */
+    uint8_t role;           /* for TRACED_STATE: the node's role */
     uint64_t term, last_index, durable_index, commit_index;
     enum trace_step { TRACE_STEP_OTHER, TRACE_STEP_BOOT, TRACE_STEP_SYNCED } step; /* STEP: the kind of input */
     const struct effect *effect; /* of an effect that the protocol asked for */
@@ -301,9 +302,8 @@ struct world_activity {          /* what the nodes have done; the run only reads
     } mistake;
 };
 
-#define WORLD_WARNINGS_MAX 64 /* more than the calls of world_warn, of which some are for each service */
-struct world_caveats {        /* what limits the evidence of a run; the run only reads it */
-    bool halted; /* the run cannot go on; the user, a SAMPLE_FINDING, host_problem or a node_mistake says why */
+struct world_caveats { /* what limits the evidence of a run; the run only reads it */
+    bool halted;       /* the run cannot go on; the user, a SAMPLE_FINDING, host_problem or a node_mistake says why */
     /* In real time, harrow itself can fall behind. The world counts the windows of 0.1 s in which that happened, and
      * keeps the longest delay. Times measured in those windows say nothing about the system. */
     uint64_t late_windows, late_worst_ns;
@@ -315,8 +315,7 @@ struct world_caveats {        /* what limits the evidence of a run; the run only
     const char *host_problem; /* names a host that was lost, late or broken, or is NULL; the run is then unknown */
     json_t *hosts, *links;    /* on several machines, after add_final_samples: as in the result; the world owns them */
     json_t *later_targets;    /* the specs that nodes got during the run, as in an upgrade; or NULL */
-    const char *warnings[WORLD_WARNINGS_MAX]; /* see world_warn */
-    size_t warnings_count;
+    struct notes notes;       /* the world frees them */
 };
 
 struct world {
@@ -345,6 +344,7 @@ static inline void world_begin(struct world *w, const struct world_config *c) {
     w->roster = (struct roster){.non_voters = spares, .non_members = spares};
     w->activity = (struct world_activity){.vacant = spares};
     if (c->twins) w->activity.twins = (struct twins){.first = (uint8_t)(c->nodes - c->twins), .end = (uint8_t)c->nodes};
+    notes_free(&w->caveats.notes);
     w->caveats = (struct world_caveats){0};
 }
 
@@ -392,7 +392,7 @@ static inline void world_trace(const struct world *w, const char *line) { /* onl
     w->caller.observers.trace(w->caller.observers.trace_ctx, line);
 }
 
-static inline void world_note(const struct world *w, const struct trace_note *n) {
+static inline void world_trace_note(const struct world *w, const struct trace_note *n) {
     if (w->caller.observers.note) w->caller.observers.note(w->caller.observers.trace_ctx, n);
 }
 
@@ -401,14 +401,10 @@ static inline void world_queued(struct world *w, uint64_t wait_ns) {
     if (until_ns > w->activity.queued_until_ns) w->activity.queued_until_ns = until_ns;
 }
 
-/* Adds a warning to the result, once for each address. The text must last as long as the world. */
-static inline void world_warn(struct world *w, const char *text) {
-    struct world_caveats *c = &w->caveats;
-    for (size_t i = 0; i < c->warnings_count; i++)
-        if (c->warnings[i] == text) return;
-    assert(c->warnings_count < WORLD_WARNINGS_MAX);
-    c->warnings[c->warnings_count++] = text;
+static inline void world_note(struct world *w, enum note_kind kind) {
+    notes_add(&w->caveats.notes, kind);
 }
+#define world_note_printf(w, ...) notes_printf(&(w)->caveats.notes, __VA_ARGS__)
 
 /* Adds a sample to the history at the current time; `text` may be NULL. */
 static inline void world_sample(const struct world *w, struct sample s, const char *text) {

@@ -196,7 +196,7 @@ function compare.write(c)
   local begins_with_regions = not c.agreement and a.topics[1] and is_regional_latency(a.topics[1])
   local latency, throughput, recovery = latency_chart(c), throughput_charts(c), recovery_chart(c)
   local shown = list.map(topics, function(topic) return figure.all(c.targets, topic.row) end)
-  local notes = list.flat { figure.explain_marks(shown), answer.caveats(a), a.notes, c.warnings }
+  local notes = list.flat { figure.explain_marks(shown), answer.caveats(a), a.notes, list.pluck(c.notes, "line") }
   local time_went, around, saved = breakdown.parts(c.targets), breakdown.faults(c)
   saved = latency and list.flat { list.present { latency, recovery }, throughput, saved } or {}
   local lead = a.main

@@ -4,7 +4,6 @@ local chart = require "reports.chart"
 local figure = require "reports.compare.figure"
 local compare = require "reports.compare.page"
 local sweep = require "reports.compare.sweep"
-local terminal = require "reports.compare.terminal"
 local gnuplot = require "reports.gnuplot"
 local html = require "reports.html"
 local list = require "reports.list"
@@ -135,7 +134,7 @@ function sweep_page.write(s)
     page.section {
       id = "main", title = is_load and "Latency against throughput" or "The main metrics",
       chart.grid(main, "cards fitted"), list.map(sweep.knees(s), html.p),
-      html.aside { page.notes { explain_marks(s) }, page.notes(terminal.warnings(s)) },
+      html.aside { page.notes { explain_marks(s) }, page.notes(list.pluck(s.notes, "line")) },
     },
     page.folded {
       id = "curves", title = "Other metrics", note = "against " .. s.sweep[1], chart.grid(others, "cards small"),

@@ -124,22 +124,12 @@ function terminal.screen(c)
   return (brief_text(c, a, topics, opening))
 end
 
--- If a warning applies to only some values of a sweep, it names them.
-function terminal.warnings(root)
-  return list.map(root.warnings, function(warning)
-    local points = list.filter(root.points, function(point) return point.warned[warning] end)
-    if not points[1] or #points == #root.points then return warning end
-    local values = list.map(points, function(point) return table.concat(point.values, "/") end)
-    return ("with %s=%s: %s"):format(table.concat(root.sweep, "/"), table.concat(values, ","), warning)
-  end)
-end
-
--- Returns the warnings and the runs that are not valid, of a comparison, a sweep or the tradeoffs. `choose` picks the
+-- Returns the notes and the runs that are not valid, of a comparison, a sweep or the tradeoffs. `choose` picks the
 -- runs to show, and `fit` lays out their reasons.
 local function problems_text(root, choose, fit)
   local comparisons = root.points or root.comparisons or { root }
   local failed, slow, count = figure.failed_runs(comparisons)
-  local lines = list.map(terminal.warnings(root), function(warning) return text.wrap("note     " .. warning) end)
+  local lines = list.map(root.notes, function(note) return text.wrap("note     " .. note.line) end)
   if slow[1] then table.insert(lines, SLOW:format(text.plural(#slow, "run"), slow[1].why, slow[1].replay)) end
   if failed[1] then table.insert(lines, UNFAIR:format(#failed, count)) end
 

@@ -189,7 +189,7 @@ function tradeoffs.write(study)
       id = "glance", class = "matrix", title = "The evidence",
       note = "medians of the runs" .. (list.flat(list.pluck(evidence, "best"))[1] and "; the best are marked" or ""),
       matrix(evidence), page.notes(explain_marks(evidence)), page.notes(remarks(evidence)),
-      html.aside(page.notes(workloads(evidence))),
+      html.aside { page.notes(workloads(evidence)), page.notes(list.pluck(study.notes, "line")) },
     },
     list.map(study.questions, question_section),
     page.folded {

@@ -97,7 +97,10 @@ end
 -- What a reader must know before trusting the figures.
 local function warnings(data)
   local notes = list.filter(data.notes, function(note) return type(note) == "string" end)
-  if data.latency.worthless then table.insert(notes, "the latencies are worthless: " .. data.latency.worthless) end
+  local worthless = data.latency.worthless -- runs of earlier releases lack this note
+  if worthless and not table.concat(notes):find(worthless, 1, true) then
+    table.insert(notes, "the latencies of this run are worthless: " .. worthless)
+  end
   return #notes > 0 and page.section { id = "warnings", class = "unknown",
     list.map(notes, function(note) return html.p { html.b "Note: ", note } end) }
 end

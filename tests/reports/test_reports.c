@@ -585,7 +585,7 @@ static void junit_counts_failures_and_errors_and_is_well_formed(void **state) {
                               test_case_json("slow.lua", "slow", 2, CASE_ERROR, "budget spent"), hostile,
                               test_case_json("", "", 0, CASE_ERROR, NULL));
     char *path = xformat("%s/junit.xml", f->folder);
-    assert_int_equal(report_junit(path, cases, &f->error), 0);
+    assert_int_equal(report_junit(path, cases, NULL, &f->error), 0);
     f->page = file_text(path);
     assert_balanced(f->page, false);
     assert_clean_utf8(f->page);
@@ -603,7 +603,7 @@ static void junit_counts_failures_and_errors_and_is_well_formed(void **state) {
         free(command);
     }
     char *nowhere = xformat("%s/absent/junit.xml", f->folder);
-    assert_int_equal(report_junit(nowhere, cases, &f->error), -1);
+    assert_int_equal(report_junit(nowhere, cases, NULL, &f->error), -1);
     assert_true(has(f->error.text, nowhere));
     json_decref(cases);
     free(nowhere);

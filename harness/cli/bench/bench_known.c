@@ -84,6 +84,7 @@ static void on_report(void *ctx, const struct pool_report *r) {
     struct bug_hunt *h = ctx;
     const struct run_batch *b = &h->batch;
     h->progress->seeds[r->index].reported = true;
+    note_counts_add_run(&h->batch.notes, r, h->options.seed + r->index);
     count_seeds(h);
     progress_show("%lu seeds, %zu found, at most %.0f s left", b->totals.done, json_object_size(h->bugs),
                   batch_seconds_left(b, b->seeds.last - b->seeds.first + 1));
@@ -111,7 +112,9 @@ static void report_hunt(FILE *out, struct bug_hunt *h, json_t *row) {
     json_object_update_new(row,
                            json_pack("{s:I, s:I, s:o, s:O}", "first_seed", (json_int_t)h->options.seed, "seeds_run",
                                      (json_int_t)h->batch.totals.done, "bugs", bugs, "other_failures", h->others));
-    warnings_report(out, row);
+    note_counts_report(h->batch.notes, row);
+    note_counts_print(out, row, "note     ");
+    json_decref(h->batch.notes);
 }
 
 static int hunt_system(const struct cli *c, const struct known_system *system, struct run_options o, json_t *row,

@@ -79,7 +79,7 @@ static void on_line(void *ctx, const char *line) {
 
 static void on_note(void *ctx, const struct trace_note *n) {
     struct search *s = ctx;
-    if (n->kind == NOTE_STEP && n->node < NODES_MAX) s->inputs[n->node] = s->input;
+    if (n->kind == TRACED_STEP && n->node < NODES_MAX) s->inputs[n->node] = s->input;
 }
 
 static void on_operation(void *ctx, uint32_t op, bool ends) {

@@ -33,7 +33,7 @@ enum { GRAPH_EFFECT_MEMBERS = EFFECT_BACKLOG + 1, GRAPH_EFFECT_OTHER };
 
 struct graph_effect {    /* a write, an apply, a new role or a send; timers are left out */
     uint8_t kind;        /* enum effect_kind, or GRAPH_EFFECT_* */
-    bool rare;           /* as NOTE_RARE_EFFECT */
+    bool rare;           /* as TRACED_RARE_EFFECT */
     bool is_record;      /* an APPEND to a redo log, whose index is only a position */
     bool for_session;    /* the entry opens the session that `op` needs */
     uint32_t step, next; /* `next` is the following effect of that step */

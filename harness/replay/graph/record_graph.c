@@ -66,7 +66,7 @@ static void add_step(struct graph *g, const struct trace_note *n) {
     struct graph_step step = {.time_ns = n->time_ns,
                               .line = g->lines,
                               .began_ns = n->message || n->step == TRACE_STEP_SYNCED ? n->began_ns : n->time_ns,
-                              .input = n->kind == NOTE_DOWN           ? INPUT_DOWN
+                              .input = n->kind == TRACED_DOWN         ? INPUT_DOWN
                                        : n->message                   ? INPUT_MESSAGE
                                        : n->step == TRACE_STEP_BOOT   ? INPUT_BOOT
                                        : n->step == TRACE_STEP_SYNCED ? INPUT_SYNC
@@ -123,9 +123,9 @@ static void find_operation(struct graph_recorder *r, const struct effect *e, str
 
 static void on_effect(struct graph *g, struct recorded_node *node, const struct trace_note *n) {
     const struct effect *e = n->effect;
-    uint8_t kind = e ? e->kind : n->kind == NOTE_MEMBERS ? GRAPH_EFFECT_MEMBERS : GRAPH_EFFECT_OTHER;
+    uint8_t kind = e ? e->kind : n->kind == TRACED_MEMBERS ? GRAPH_EFFECT_MEMBERS : GRAPH_EFFECT_OTHER;
     struct graph_effect *added = add_effect(g, node, kind, keep_text(g, n->text));
-    added->rare = n->kind == NOTE_RARE_EFFECT;
+    added->rare = n->kind == TRACED_RARE_EFFECT;
     if (!e) return;
     added->index = e->index;
     added->term = e->term;
@@ -170,10 +170,10 @@ static void on_arrival(struct graph *g, const struct trace_note *n) {
     struct graph_recorder *r = g->recorder;
     uint32_t number = find(&r->messages, n->message);
     if (n->route == ROUTE_ANSWER) r->last_answer = number;
-    if (n->kind == NOTE_STEP && n->route != ROUTE_ANSWER) add_step(g, n);
+    if (n->kind == TRACED_STEP && n->route != ROUTE_ANSWER) add_step(g, n);
     if (number == GRAPH_NONE || g->messages[number].arrived_ns != UINT64_MAX) return;
     struct graph_message *m = &g->messages[number];
-    m->lost = n->kind == NOTE_LOST;
+    m->lost = n->kind == TRACED_LOST;
     if (m->lost) return;
     m->arrived_ns = n->time_ns;
     if (n->route != ROUTE_ANSWER) m->receiver = g->steps_count - 1;
@@ -192,9 +192,9 @@ static void on_ended(struct graph *g, const struct trace_note *n) {
 
 static void on_reaction(struct graph *g, struct recorded_node *node, const struct trace_note *n) {
     if (node->step == GRAPH_NONE) return;
-    if (n->kind == NOTE_DURABLE) {
+    if (n->kind == TRACED_DURABLE) {
         settle_writes(g, node, n->index);
-    } else if (n->kind == NOTE_STATE) {
+    } else if (n->kind == TRACED_STATE) {
         g->term_name = n->text;
         g->steps[node->step].state =
             (struct graph_state){true, n->role, n->term, n->last_index, n->durable_index, n->commit_index};
@@ -207,13 +207,13 @@ void graph_on_note(void *ctx, const struct trace_note *n) {
     struct graph *g = ctx;
     g->recorder->ended |= n->time_ns > g->until_ns;
     if (g->recorder->ended || n->time_ns < g->from_ns) return;
-    if (n->kind == NOTE_SEND)
+    if (n->kind == TRACED_SEND)
         on_send(g, n);
-    else if (n->kind == NOTE_ENDED)
+    else if (n->kind == TRACED_ENDED)
         on_ended(g, n);
     else if (n->message)
         on_arrival(g, n);
-    else if (n->kind == NOTE_STEP || n->kind == NOTE_DOWN)
+    else if (n->kind == TRACED_STEP || n->kind == TRACED_DOWN)
         add_step(g, n);
     else
         on_reaction(g, &g->recorder->nodes[n->node], n);

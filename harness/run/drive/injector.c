@@ -175,12 +175,10 @@ static int check_destruction(const struct injector *in, const struct fault_spec 
 
 /* A scenario cannot know how many different nodes a selector such as "leader" will name. So this is not an error. */
 static bool lacks_twin_slot(struct world *w, const struct fault_spec *spec, const char *name) {
-    static const char why[] = "a twin was left out, because more nodes would have had one than the scenario's `twins` "
-                              "allows; name the same nodes each time, or raise that limit";
     const struct twins *t = &w->activity.twins;
     if (spec->kind != FAULT_TWIN || spec->nodes >> t->first || twins_have_room(t, spec->nodes)) return false;
-    world_no_effect(w, (uint8_t)__builtin_ctz(spec->nodes), name, why);
-    world_warn(w, why);
+    world_no_effect(w, (uint8_t)__builtin_ctz(spec->nodes), name, note_rows[NOTE_NO_TWIN_SLOT].text);
+    world_note(w, NOTE_NO_TWIN_SLOT);
     return true;
 }
 
@@ -380,7 +378,7 @@ static bool survives_for_script(struct script_cluster *c, uint32_t lost) {
 static void drop_from_opener_without_packets(struct world *w, struct fault_spec *spec) {
     if (!spec->from_opener || w->capabilities & FAULT_LINK_FILTERS) return;
     spec->from_opener = false;
-    world_warn(w, "these nodes exchange messages without connections, so from_opener spared no replies");
+    world_note(w, NOTE_NO_OPENER);
 }
 
 static int begin_fault(struct script_cluster *c, struct fault_request r, uint32_t *record, struct error *e) {

@@ -381,10 +381,7 @@ void loop_excuse_restarts(struct runner *r) {
     for (uint32_t i = 0; i < h->unsent_count; i++)
         if (first_at_or_after(r->loop.restarts_ns, r->loop.restarts_count, h->unsent[i].first_ns) % 2 == 0)
             h->unsent[kept++] = h->unsent[i];
-    if (kept < h->unsent_count)
-        world_warn(
-            r->world,
-            "some requests were never sent because all client programs were restarting; they count in no metric");
+    if (kept < h->unsent_count) world_note(r->world, NOTE_UNSENT_REQUESTS);
     h->unsent_count = kept;
 }
 

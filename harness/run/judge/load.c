@@ -208,7 +208,8 @@ struct check_result load_check(const struct facts *f) {
         note_idle_nodes(f, &out);
         note_made_up(f->history, &c, &out);
         if (!f->load.checks_values)
-            result_caveat(&out, "no check looked at the values; add one such as linearizable() to `checks`");
+            result_note(&out, NOTE_UNCHECKED_VALUES,
+                        "no check looked at the values; add one such as linearizable() to `checks`");
     }
 
     if (out.verdict != VERDICT_VALID) result_judged(&out, c.all, "operations");

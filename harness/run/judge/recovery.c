@@ -503,7 +503,8 @@ static void append_evidence(const struct facts *f, struct check_result *out) {
     out->weakened |= has_uncompared_indices(v);
     uint32_t without_index = nodes_without_index(&v->replicas);
     if (without_index)
-        result_caveat(out, "%s never reported an index above 0, and may be behind", node_names_of(without_index).text);
+        result_note(out, NOTE_NO_INDEX, "%s never reported an index above 0, and may be behind",
+                    node_names_of(without_index).text);
     const char *previous = NULL;
     for (size_t i = 0; i < v->probes_count; i++) {
         const char *name = or_empty(v->probes[i].name);
@@ -550,8 +551,9 @@ static struct check_result describe_recovery(const struct facts *f, struct range
     if (verdict == VERDICT_VALID) {
         append_evidence(f, &out);
         if (v->promised_ns && ns.least > v->promised_ns)
-            result_caveat(&out, "that exceeds the target file's `recovery` of %g s, but the scenario allows %g s",
-                          ns_to_seconds(v->promised_ns), ns_to_seconds(v->limit_ns));
+            result_note(&out, NOTE_SLOW_RECOVERY,
+                        "the recovery exceeds the target file's `recovery` of %g s, but the scenario allows %g s",
+                        ns_to_seconds(v->promised_ns), ns_to_seconds(v->limit_ns));
         return out;
     }
     detail_append(&out, "; harrow waited for %s, and the limit is %.1f s", show_time_range(ns).text,
@@ -651,13 +653,16 @@ static void name_guesses(const struct facts *f, struct check_result *out) {
     }
 
     if (!states_duty && (is_valid ? v->some_nodes : has_failed_node_probe(v)))
-        result_caveat(out, "harrow guessed which nodes must serve; declare `serves` in the target file's `shape`");
+        result_note(out, NOTE_GUESSED_SHAPE,
+                    "harrow guessed which nodes must serve; declare `serves` in the target file's `shape`");
     if (!states_leaders && health_problem(v, &v->health).kind == HEALTH_SEVERAL_LEADERS)
-        result_caveat(out, "harrow guessed that only one may lead; declare `leaders` in the target file's `shape`");
+        result_note(out, NOTE_GUESSED_SHAPE,
+                    "harrow guessed that only one may lead; declare `leaders` in the target file's `shape`");
     if (is_valid && s.guesses_shards)
-        result_caveat(out, "harrow guessed that the nodes are independent shards; declare the target file's `shape`");
+        result_note(out, NOTE_GUESSED_SHAPE,
+                    "harrow guessed that the nodes are independent shards; declare the target file's `shape`");
     if (is_valid && v->kinds_served && !v->some_nodes && lacks_group_of(f))
-        result_caveat(out, "each node got only one key; " DECLARE_GROUP_OF);
+        result_note(out, NOTE_GUESSED_SHAPE, "each node got only one key; " DECLARE_GROUP_OF);
 }
 
 /*| @term recovers [checks/automatic-checks]

@@ -122,6 +122,7 @@ struct check_result check_result_restore(const struct check_result *stored) {
     out.ops = ops_size ? memcpy(xmalloc(ops_size), stored->ops, ops_size) : NULL;
     size_t limits_size = out.limits_count * sizeof *out.limits;
     out.limits = limits_size ? memcpy(xmalloc(limits_size), stored->limits, limits_size) : NULL;
+    out.notes = (struct notes){0};
     out.left_out = NULL;
     out.exercises = NULL;
     out.left_out_count = out.exercises_count = 0;

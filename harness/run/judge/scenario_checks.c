@@ -377,8 +377,9 @@ static void name_anomaly(const struct history *h, const struct scenario_check *k
 
 static void note_unreachable_limit(const struct judge *j, uint64_t limit_ns, struct check_result *out) {
     if (!limit_ns || limit_ns < j->facts->setup.time_ns || out->verdict == VERDICT_INVALID) return;
-    result_caveat(out, "a run of %g s cannot exceed a limit of %g seconds; write %g if you meant milliseconds",
-                  ns_to_seconds(j->facts->setup.time_ns), ns_to_seconds(limit_ns), (double)limit_ns / 1e12);
+    result_note(out, NOTE_UNREACHABLE_LIMIT,
+                "a run of %g s cannot exceed a limit of %g seconds; write %g if you meant milliseconds",
+                ns_to_seconds(j->facts->setup.time_ns), ns_to_seconds(limit_ns), (double)limit_ns / 1e12);
 }
 
 static void note_closed_loop(const struct judge *j, const struct scenario_check *k, struct check_result *out) {
@@ -386,9 +387,11 @@ static void note_closed_loop(const struct judge *j, const struct scenario_check 
     for (const struct scenario_check *before = j->facts->setup.checks; before < k; before++)
         if (is_latency_check(before)) return;
     if (j->facts->history->loops & LOOP_OPEN)
-        result_caveat(out, "a part of the load is a closed loop, and the latencies of that part hide stalls");
+        result_note(out, NOTE_CLOSED_LOOP,
+                    "a part of the load is a closed loop, and the latencies of that part hide stalls");
     else
-        result_caveat(out, "the load is a closed loop, so its latencies hide stalls; give it a `rate` or use gen.rate");
+        result_note(out, NOTE_CLOSED_LOOP,
+                    "the load is a closed loop, so its latencies hide stalls; give it a `rate` or use gen.rate");
 }
 
 static struct check_result stored_result(const struct setup_facts *s, const struct scenario_check *k) {

@@ -125,17 +125,23 @@ static json_t *messages_json(const struct run_result *r) {
                      run_per_operation(r, servers));
 }
 
-void run_result_warn(struct run_result *r, const char *text) {
-    if (!text || !*text) return;
-    if (!r->warnings) r->warnings = json_array();
-    json_array_append_new(r->warnings, json_text(text));
+json_t *note_json(enum note_kind kind, const char *text) {
+    const struct note_row *row = &note_rows[kind];
+    return json_pack("{s:s, s:s, s:o}", "id", row->id, "weight", row->weight == NOTE_LIMIT ? "limit" : "advice", "text",
+                     json_text(text));
+}
+
+json_t *notes_json(const struct notes *n) {
+    json_t *all = json_array();
+    for (size_t i = 0; i < n->count; i++) json_array_append_new(all, note_json(n->items[i].kind, n->items[i].text));
+    return all;
 }
 
 static json_t *joined_warnings(const struct run_result *r) {
     struct buffer all = {0};
-    for (size_t i = 0; i < json_array_size(r->warnings); i++) {
+    for (size_t i = 0; i < r->notes.count; i++) {
         const char *joint = i == 0 ? "" : strchr(".?", all.data[all.size - 1]) ? " Also, " : ". Also, ";
-        buffer_printf(&all, "%s%s", joint, json_string_value(json_array_get(r->warnings, i)));
+        buffer_printf(&all, "%s%s", joint, r->notes.items[i].text);
     }
     json_t *text = json_text_or_null((char *)all.data);
     buffer_free(&all);
@@ -188,7 +194,8 @@ static json_t *joined_warnings(const struct run_result *r) {
  *| @option events integer -- the number of events
  *| @option trace_hash string -- the hash of the trace, in hexadecimal
  *| @option report string -- the path of the report, or null
- *| @option warning string -- the notes and warnings about the run, or null
+ *| @option notes object[] -- the notes about the run, as in `notes-json`
+ *| @option warning string -- their texts in one string, or null
  *| @option replay string -- the command that runs this seed again
  *| @option version string -- the release of harrow */
 void run_result_json(const struct run_result *r, const struct run_options *o, struct buffer *out) {
@@ -236,6 +243,7 @@ void run_result_json(const struct run_result *r, const struct run_options *o, st
     json_object_set_new(root, "events", json_integer((json_int_t)r->events));
     json_object_set_new(root, "trace_hash", json_sprintf("%016lx", r->trace_hash));
     json_object_set_new(root, "report", json_text_or_null(r->report_path));
+    json_object_set_new(root, "notes", notes_json(&r->notes));
     json_object_set_new(root, "warning", joined_warnings(r));
     json_object_set_new(root, "replay", json_text(replay));
     json_object_set_new(root, "version", json_text(HARROW_VERSION));
@@ -337,7 +345,7 @@ void run_result_free(struct run_result *r) {
     json_decref(r->findings);
     json_decref(r->test_failures);
     json_decref(r->cpu);
-    json_decref(r->warnings);
+    notes_free(&r->notes);
     json_decref(r->changes);
     json_decref(r->programs);
     json_decref(r->services);

@@ -18,7 +18,7 @@ int services_check_scenario(const struct services *all, const struct scenario *s
     return 0;
 }
 
-void services_warn(const struct target *t, struct run_result *out) {
+void services_note(const struct target *t, struct run_result *out) {
     struct buffer text = {0};
     for (uint32_t i = 0; i < t->services.count; i++) {
         uint64_t stated_ns = third_party_service(t->file, i)->ready_interval_ns;
@@ -27,7 +27,7 @@ void services_warn(const struct target *t, struct run_result *out) {
                       text.size ? ", " : "harrow changed the interval of health checks: ", t->services.list[i].name,
                       ns_to_seconds(stated_ns), ns_to_seconds(READY_INTERVAL_NS_MIN));
     }
-    run_result_warn(out, (const char *)text.data);
+    notes_put(&out->notes, (struct note){NOTE_HEALTH_INTERVAL, .text = (const char *)text.data});
     buffer_free(&text);
 }
 

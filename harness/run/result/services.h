@@ -11,7 +11,7 @@
 /* Returns -1 with e set if a check of the scenario, which has this name, cannot judge these services. */
 int services_check_scenario(const struct services *all, const struct scenario *s, const char *name, struct error *e);
 struct run_result;
-void services_warn(const struct target *t, struct run_result *out); /* of what harrow changed or ignored */
+void services_note(const struct target *t, struct run_result *out); /* of what harrow changed or ignored */
 
 json_t *failure_groups_json(const struct failure_groups *all);
 /* Prints a line with the programs that took the most CPU time, unless all took little. `cpu` may be NULL. */

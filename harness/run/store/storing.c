@@ -208,7 +208,7 @@ static bool is_taken(struct rundb *s, const char *run) {
  *| - `program.txt`: the hash and path of each real program that ran. A replay reports programs that have changed.
  *| - `versions.json`: the [program under test and its version](target-file.md#the-installed-program-and-its-version).
  *| - `platform.json`: the CPU, the kernel and the hashes of the libraries, if third-party programs ran on this machine.
- *| - `notes.json`: the notes and warnings that harrow printed about the run, if any.
+ *| - `notes.json`: the texts of the run's [notes](runs.md#notes), if it has any.
  *| - `interrupt.json`: the time (`time_ns`) at which the run was interrupted or
  *|   [ended early](runs.md#memory-and-disk-space). A replay ends at the same time.
  *|
@@ -287,7 +287,7 @@ static void write_report(struct runner *r, struct run_result *out) {
     if (run_write_report(r->options->rundb, &r->record->info, r->history, out->checks, out->checks_count,
                          out->report_path, sizeof out->report_path, &warning, &e))
         error_set(&warning, "cannot write the report: %s", e.text);
-    run_result_warn(out, warning.text);
+    notes_printf(&out->notes, NOTE_NOT_STORED, "%s", warning.text);
 }
 
 /* Writes a file into the run's folder. */
@@ -308,6 +308,14 @@ static int store_interrupt(const struct runner *r, struct error *e) {
     return failed;
 }
 
+static int store_notes(const struct runner *r, const struct notes *n, struct error *e) {
+    json_t *texts = json_array();
+    for (size_t i = 0; i < n->count; i++) json_array_append_new(texts, json_text(n->items[i].text));
+    int failed = n->count ? store_json(r, "notes.json", texts, e) : 0;
+    json_decref(texts);
+    return failed;
+}
+
 /* The verdict does not rest on this file, so a failure is only a note. */
 void record_facts(const struct runner *r, const struct facts *f, struct run_result *out) {
     char folder[4096];
@@ -317,7 +325,7 @@ void record_facts(const struct runner *r, const struct facts *f, struct run_resu
         facts_store(f, path, &e);
         free(path);
     }
-    run_result_warn(out, e.text);
+    notes_printf(&out->notes, NOTE_NOT_STORED, "%s", e.text);
 }
 
 void record_finish(struct runner *r, struct run_result *out) {
@@ -327,7 +335,7 @@ void record_finish(struct runner *r, struct run_result *out) {
     }
     struct error note = {{0}}; /* the verdict does not rest on the metrics */
     store_metrics(r, &note);
-    run_result_warn(out, note.text);
+    notes_printf(&out->notes, NOTE_NOT_STORED, "%s", note.text);
 
     finish_row(r, "done", verdict_name(out->verdict), out->why);
     r->record->info.virtual_seconds = out->virtual_seconds;
@@ -345,8 +353,7 @@ void record_finish(struct runner *r, struct run_result *out) {
     int failed = rundb_finish(r->options->rundb, &r->record->info, r->history, rows, out->checks_count, &e);
     check_rows_free(rows, out->checks_count);
     if (failed || (r->interrupted_ns && store_interrupt(r, &e)) ||
-        (out->programs && store_json(r, "versions.json", out->programs, &e)) ||
-        (out->warnings && store_json(r, "notes.json", out->warnings, &e))) {
+        (out->programs && store_json(r, "versions.json", out->programs, &e)) || store_notes(r, &out->notes, &e)) {
         run_add_unknown(out, "stored", e.text);
         finish_row(r, "done", verdict_name(out->verdict), out->why); /* the report shows the updated row */
     }

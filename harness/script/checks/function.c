@@ -135,8 +135,8 @@ static void note_absent_names(lua_State *L, const char *function, const char *ke
     }
     if (!function && !key) return;
     s->check_named_nothing = true;
-    result_caveat(s->check_result, "no operation has %s = \"%.60s\"", function ? "f" : "key",
-                  function ? function : key);
+    result_note(s->check_result, NOTE_NO_SUCH_OPERATION, "no operation has %s = \"%.60s\"", function ? "f" : "key",
+                function ? function : key);
 }
 
 /* Validates the filter at stack index 2. */

@@ -89,11 +89,9 @@ static int fail_in(lua_State *L) {
     script_fail_in(L, at, "%s", luaL_checkstring(L, 3));
 }
 
-/* note(text): adds to the warnings of the run. Unlike core.warn, it names no line of Lua and drops nothing. */
+/* note(text): unlike core.warn, it names no line of Lua. */
 static int add_note(lua_State *L) {
-    struct script_nemeses *all = &script_of(L)->nemeses;
-    if (!all->warnings) all->warnings = json_array();
-    json_array_append_new(all->warnings, json_text(luaL_checkstring(L, 1)));
+    notes_printf(&script_of(L)->nemeses.notes, NOTE_EXPERIMENT, "%s", luaL_checkstring(L, 1));
     return 0;
 }
 

@@ -12,8 +12,6 @@
 #include "targets/runtime/target_file.h"
 #include "targets/target.h"
 
-#define WARNINGS_MAX 8 /* a mistake in a loop may come with ever new texts */
-
 static const char nil_hint[] =
     "cluster:leader() is nil while there is no leader, and cluster:await_leader() waits for one";
 
@@ -336,31 +334,25 @@ static struct awaited_moment moment_of_caller(const struct script *s) {
     return s->nemeses.running ? s->nemeses.running->moment : (struct awaited_moment){0};
 }
 
-/* Adds to the run's warning, once for each place in the scenario. It is for mistakes that released versions accepted.
- * `hint` follows only the first message that has it. */
-static void warn(lua_State *L, const char *message, const char *hint) {
-    struct script *s = script_of(L);
-    struct script_place at = script_place(s, L);
+/* Adds a note, once for each place in the scenario. It is for mistakes that released versions accepted. `hint` follows
+ * only the first message that has it. */
+static void warn(lua_State *L, enum note_kind kind, const char *message, const char *hint) {
+    struct notes *all = &script_of(L)->nemeses.notes;
+    struct script_place at = script_place(script_of(L), L);
     struct error text;
     char line[16] = "";
-    size_t count = json_array_size(s->nemeses.warnings);
     if (at.line) snprintf(line, sizeof line, ":%d", at.line);
     error_set(&text, "%s%s: %s", at.file, line, message);
-    for (size_t i = 0; i < count; i++) {
-        if (strstr(script_warning(s, i), at.line ? text.text : message)) return;
-        if (strstr(script_warning(s, i), hint)) hint = "";
+    for (size_t i = 0; i < all->count; i++) {
+        if (strstr(all->items[i].text, at.line ? text.text : message)) return;
+        if (strstr(all->items[i].text, hint)) hint = "";
     }
-    if (count > WARNINGS_MAX) return;
-    if (count == 0) s->nemeses.warnings = json_array();
-    char *whole = count < WARNINGS_MAX ? xformat("%s%s%s", text.text, *hint ? "; " : "", hint)
-                                       : xstrdup("there are more such warnings");
-    json_array_append_new(s->nemeses.warnings, json_text(whole));
-    free(whole);
+    notes_printf(all, kind, "%s%s%s", text.text, *hint ? "; " : "", hint);
 }
 
 /* warn(message, hint) */
 static int core_warn(lua_State *L) {
-    warn(L, luaL_checkstring(L, 1), luaL_checkstring(L, 2));
+    warn(L, NOTE_SCENARIO_MISTAKE, luaL_checkstring(L, 1), luaL_checkstring(L, 2));
     return 0;
 }
 
@@ -383,7 +375,7 @@ static int core_loads_own(lua_State *L) {
 }
 
 static int core_warn_of_nil(lua_State *L) {
-    warn(L, luaL_checkstring(L, 1), nil_hint);
+    warn(L, NOTE_SCENARIO_IGNORED, luaL_checkstring(L, 1), nil_hint);
     return 0;
 }
 
@@ -391,11 +383,11 @@ static void warn_of_ignored_field(const struct fields *f, enum fault_kind kind, 
     struct error e;
     error_set(&e, "%s: harrow ignores the field '%s', which a %s fault does not have", f->what, field,
               fault_kinds[kind].name);
-    warn(f->L, e.text, "");
+    warn(f->L, NOTE_SCENARIO_IGNORED, e.text, "");
 }
 
-const char *script_warning(const struct script *s, size_t index) {
-    return json_string_value(json_array_get(s->nemeses.warnings, index));
+const struct notes *script_notes(const struct script *s) {
+    return &s->nemeses.notes;
 }
 
 /* begin({ kind =, name =, nodes = or links =, ... }, predecessor): injects a fault, and returns its index in the

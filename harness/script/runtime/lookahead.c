@@ -154,10 +154,10 @@ static void run_on_mock_cluster(struct script *s) {
     s->scenario.open_needs = 0;
     s->nemeses.looks_ahead = true;
     s->nemeses.stopped = false;
-    s->nemeses.warnings = NULL;
+    s->nemeses.notes = (struct notes){0};
     run_rounds(&a);
 
-    json_decref(s->nemeses.warnings);
+    notes_free(&s->nemeses.notes);
     history_free(cluster.history);
     free(a.callers);
 }

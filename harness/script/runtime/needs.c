@@ -194,12 +194,10 @@ static bool may_be_shrunk(const struct script *s) {
 }
 
 static void warn_of_guess(struct script *s, uint32_t guessed) {
-    if (!s->nemeses.warnings) s->nemeses.warnings = json_array();
-    json_array_append_new(
-        s->nemeses.warnings,
-        json_sprintf("this scenario looks like a shrunk file of an earlier release, so it got %s for a "
-                     "nemesis that it builds but does not use; remove that nemesis to avoid this",
-                     describe_need(guessed & NEEDS_MEMBERS ? NEEDS_MEMBERS : NEEDS_DISKS)));
+    notes_printf(&s->nemeses.notes, NOTE_OLD_SHRUNK_FILE,
+                 "this scenario looks like a shrunk file of an earlier release, so it got %s for a "
+                 "nemesis that it builds but does not use; remove that nemesis to avoid this",
+                 describe_need(guessed & NEEDS_MEMBERS ? NEEDS_MEMBERS : NEEDS_DISKS));
 }
 
 void needs_read(struct fields *f) {

@@ -218,10 +218,9 @@ static void note_unfinished(struct script *s, const struct nemesis *n) {
     if (!record->has_faults || n->repeats || n->repeats_faults) return;
     if (s->world->ops->violation && s->world->ops->violation(s->world, &(const char *){NULL}))
         return; /* it ended the run */
-    error_set(&text, "%s: a nemesis was still waiting at %s; if it had more to do, let the run last longer",
-              s->short_name, record->waits_at);
-    if (!s->nemeses.warnings) s->nemeses.warnings = json_array();
-    json_array_append_new(s->nemeses.warnings, json_text(text.text));
+    notes_printf(&s->nemeses.notes, NOTE_UNFINISHED_NEMESIS,
+                 "%s: a nemesis was still waiting at %s; if it had more to do, let the run last longer", s->short_name,
+                 record->waits_at);
 }
 
 const struct nemesis_log *script_nemesis_log(struct script *s) {

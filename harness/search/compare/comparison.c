@@ -95,8 +95,6 @@ static int read_scenario(struct compare *k, struct error *e) {
     const char *doc = script_scenario(s)->doc;
     uint64_t time_ns = o->time_ns ? o->time_ns : script_scenario(s)->time_ns;
     k->comparison.doc = keep_text(&k->memory, xstrdup(doc ? doc : ""));
-    const char *note = scenario_size_warning(script_scenario(s), o->target);
-    if (note) fprintf(k->batch->out, "note     %s\n", note);
     script_free(s);
     if (o->warmup_ns < time_ns) return 0;
     return error_set(e,
@@ -178,16 +176,14 @@ static void show_progress(void *ctx) {
     progress_show("%lu of %lu runs, %.0f s left", b->totals.done, w->due, batch_seconds_left(b, w->due));
 }
 
-json_t *compare_warnings(const struct compare *k) {
-    json_t *warnings = json_object();
-    for (uint32_t run = 0; k->results && run < compare_runs_count(k); run++) {
-        json_t *packed = json_loads(k->results[run].report.findings, 0, NULL);
-        for (size_t i = 0; i < json_array_size(packed); i++)
-            if (json_is_string(json_array_get(packed, i)))
-                json_object_set_new(warnings, json_string_value(json_array_get(packed, i)), json_true());
-        json_decref(packed);
+void compare_add_notes(const struct compare *k, const char *suffix, json_t **all) {
+    for (uint32_t side = 0; k->results && side < k->sides_count; side++) {
+        json_t *own = NULL;
+        for (uint32_t n = 0; n < k->seeds_count; n++)
+            note_counts_add_run(&own, &k->results[n * k->sides_count + side].report, k->seeds.first + n);
+        note_counts_merge(all, own, text_printf("%s%s", k->sides[side].name, suffix));
+        json_decref(own);
     }
-    return warnings;
 }
 
 static void add_run(struct compare *k, uint32_t side, uint32_t number, struct compared_run *run) {
@@ -558,7 +554,8 @@ static json_t *target_json(const struct compare *k, uint32_t number, const struc
  *|   `runs`. Each run has `figures`, `settings`, `faults`, `closed_loop`, and the command `replay` that runs its seed
  *|   again. A run with too few clients also has `clients_needed`. If no run of a target has a metric, its `median`,
  *|   `min`, `q1`, `q3` and `max` are `null`. With regions, a run's `leader_region` is the one that led longest
- *| @option warnings string[] = absent -- the notes of all runs, without duplicates
+ *| @option notes object[] = absent -- the notes of all runs, as in `notes-json`; a sweep has them for all its points
+ *| @option warnings string[] = absent -- their texts
  *| @option shards object = absent -- the [problems that a merge found](hunts.md#shards)
  *| @option version string -- the release of harrow */
 json_t *compare_json(const struct compare *k, bool with_details) {

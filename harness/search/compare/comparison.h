@@ -63,7 +63,8 @@ struct compare { /* one scenario with one choice of parameters, on all targets *
     struct arena memory;
 };
 
-json_t *compare_warnings(const struct compare *k); /* returns the warnings of its runs as the keys of an object */
+/* Counts the notes of its runs, under the name of each target and `suffix`. */
+void compare_add_notes(const struct compare *k, const char *suffix, json_t **all);
 static inline uint32_t compare_runs_count(const struct compare *k) {
     return k->sides_count * k->seeds_count;
 }

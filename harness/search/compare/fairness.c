@@ -66,7 +66,8 @@ static void set_fair_timeout(struct compare *k, struct target_runs *s, const str
 
     const char *seconds = keep_text(&k->memory, xformat("%.9g", ns_to_seconds(scenario->world.try_timeout_ns)));
     s->sets[(*count)++] = (struct script_set){"timeout", seconds};
-    warnings_add(
+    note_counts_add(
+        &k->batch->notes, NOTE_FAIR_SETTING,
         text_printf("%s gets timeout=%s, to match the try_timeout of the bundled clients", s->plain_name, seconds));
 }
 
@@ -85,8 +86,9 @@ int compare_make_fair(struct compare *k, struct error *e) {
         if (some_retry && !t->retries) set_fair_timeout(k, s, script_scenario(script));
         if (some_transfer && !t->transfers && has_common_setting(s, script_scenario(script), "leader")) {
             sets_remove(s->sets, &s->options.sets_count, "leader");
-            warnings_add(text_printf("--set leader does not apply to %s, which has no leader that harrow can move",
-                                     s->plain_name));
+            note_counts_add(&k->batch->notes, NOTE_FAIR_SETTING,
+                            text_printf("--set leader does not apply to %s, which has no leader that harrow can move",
+                                        s->plain_name));
         }
         script_free(script);
     }

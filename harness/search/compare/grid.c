@@ -447,6 +447,7 @@ void grid_free(struct grid *s) {
     scenario_source_free(&s->source);
     arena_free(&s->memory);
     free(s->points);
+    json_decref(s->batch.notes);
 }
 
 json_t *grid_parameters_json(const struct grid *s, uint32_t point) {
@@ -465,7 +466,6 @@ static json_t *point_json(const struct grid *s, uint32_t point, bool with_detail
     for (uint32_t a = 0; a < s->sweep.axes_count; a++)
         json_array_append_new(values, result_text(grid_value(s, point, a)));
     json_object_set_new(json_object_get(o, UNPRINTED), "values", values);
-    json_object_set_new(json_object_get(o, UNPRINTED), "warned", compare_warnings(&s->points[point]));
     return o;
 }
 
@@ -486,6 +486,19 @@ static json_t *figures_json(const struct grid *s) {
     return figures;
 }
 
+static json_t *with_notes(const struct grid *s, json_t *root) {
+    json_t *all = json_deep_copy(s->batch.notes);
+    for (uint32_t point = 0; point < s->sweep.points_count; point++) {
+        const char *suffix = "";
+        for (uint32_t a = 0; a < s->sweep.axes_count; a++)
+            suffix = text_printf("%s %s%s=%s", suffix, a ? "" : "at ", s->sweep.axes[a].name, grid_value(s, point, a));
+        compare_add_notes(&s->points[point], suffix, &all);
+    }
+    note_counts_report(all, root);
+    json_decref(all);
+    return root;
+}
+
 /*| @term sweep-json [json/results]
  *| The result of `harrow compare --sweep`.
  *| @option scenario string -- the name of the scenario
@@ -498,12 +511,13 @@ static json_t *figures_json(const struct grid *s) {
  *| @option knees object[] -- the curves that have a [knee](comparisons.md#sweeps)
  *| @option points object[] -- each point has its `parameters` and a comparison, as in `compare-json`. `slow` marks a
  *|   run whose only failure is a missed performance limit
- *| @option warnings string[] = absent -- the notes of all runs, without duplicates
+ *| @option notes object[] -- the notes of all runs, each once, as in `notes-json`
+ *| @option warnings string[] = absent -- their texts
  *| @option shards object = absent -- the [problems that a merge found](hunts.md#shards)
  *| @option version string -- the release of harrow */
 json_t *grid_json(const struct grid *s, bool with_details) {
     const struct sweep *w = &s->sweep;
-    if (w->axes_count == 0) return compare_json(s->points, with_details);
+    if (w->axes_count == 0) return with_notes(s, compare_json(s->points, with_details));
     json_t *names = json_array(), *points = json_array(), *knees = json_array(), *curves = json_array();
     for (uint32_t a = 0; a < w->axes_count; a++) json_array_append_new(names, result_text(w->axes[a].name));
     for (uint32_t i = 0; i < w->points_count; i++) json_array_append_new(points, point_json(s, i, with_details));
@@ -517,5 +531,6 @@ json_t *grid_json(const struct grid *s, bool with_details) {
                           (int)interrupt_count, "again", json_text(w->command), "method", json_text(w->method), "knees",
                           knees, "curves", curves, "points", points);
     double confidence = median_confidence(s->points->seeds_count, &(uint32_t){0});
-    return with_unprinted(o, json_pack("{s:o, s:f}", "figures", figures_json(s), "confidence", confidence));
+    return with_unprinted(with_notes(s, o),
+                          json_pack("{s:o, s:f}", "figures", figures_json(s), "confidence", confidence));
 }

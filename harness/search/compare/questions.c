@@ -235,6 +235,8 @@ int study_prepare(struct study *s, const char *names, struct error *e) {
  *| @option questions object[] -- each `answer` has `evidence`, which names a `metric` and a `comparison` (an index into
  *|   `comparisons`)
  *| @option comparisons object[] -- the comparisons behind the answers
+ *| @option notes object[] -- the notes of all runs, each once, as in `notes-json`
+ *| @option warnings string[] = absent -- their texts
  *| @option version string -- the release of harrow */
 json_t *study_json(const struct study *s) {
     json_t *comparisons = json_array();
@@ -242,6 +244,10 @@ json_t *study_json(const struct study *s) {
     json_t *command = json_sprintf("harrow tradeoffs --targets %s --seeds %lu..%lu", (char *)s->protocols.data,
                                    s->batch.seeds.first, s->batch.seeds.last);
     json_t *o = json_pack("{s:o, s:O, s:o}", "again", command, "questions", s->questions, "comparisons", comparisons);
+    json_t *notes = json_deep_copy(s->batch.notes);
+    for (uint32_t i = 0; i < s->count; i++) compare_add_notes(&s->compares[i], "", &notes);
+    note_counts_report(notes, o);
+    json_decref(notes);
     with_unprinted(o, json_pack("{s:i}", "protocols", s->protocols_count));
     json_t *answers = render_list("compare.tradeoffs.answers", o);
     for (size_t i = 0; i < QUESTIONS; i++) {
@@ -262,4 +268,5 @@ void study_free(struct study *s) {
     buffer_free(&s->protocols);
     buffer_free(&s->with_session_reads);
     json_decref(s->questions);
+    json_decref(s->batch.notes);
 }

@@ -91,8 +91,7 @@ int hunt_code_open(struct hunt *h, struct error *e) {
     const struct shard *s = h->batch.shard;
     if (!h->with_code_coverage || !t->third_party) return 0;
     if (t->services.count && services_third_party_code(&t->services) == first_nodes(services_size(&t->services))) {
-        warnings_add(
-            "harrow measures no code coverage of stock images; to measure a service, set its `stock` to false");
+        note_counts_add(&h->batch.notes, NOTE_STOCK_IMAGES, NULL);
         return 0;
     }
 

@@ -134,14 +134,14 @@ json_t *coverage_cpu(const struct coverage *c) {
     return all;
 }
 
-void coverage_warn_if_full(const struct coverage *c) {
+void coverage_note_if_full(const struct coverage *c, json_t **notes) {
     static const char *const nouns[TABLES] = {"moments", "operations", "workloads", "test failures", "", "programs"};
     for (size_t i = 0; i < TABLES; i++) {
         if (!tally_is_full(c->tables[i])) continue;
         char *text = xformat("the runs have too many different %s, so some were not counted; give them the same names "
                              "in all seeds",
                              nouns[i]);
-        warnings_add(text);
+        note_counts_add(notes, NOTE_TOO_MANY_NAMES, text);
         free(text);
     }
 }

@@ -11,6 +11,7 @@
 #include "harness/search/tally.h"
 #include "harness/worlds/hosts/local/namespaces.h"
 #include "reports/progress.h"
+#include "reports/reports.h"
 #include "targets/runtime/target_file.h"
 
 #define FAILURES_MAX 1000u          /* further failures are only counted */
@@ -190,6 +191,7 @@ static void on_report(void *ctx, const struct pool_report *r) {
     if (r->index == 0 && !r->is_over_budget) h->first_hash = r->trace_hash; /* or it costs too much to repeat */
     if (r->index == 0) h->first_differs = r->differs;
     findings_collect(&h->findings, r, h->batch.seeds.first + r->index);
+    note_counts_add_run(&h->batch.notes, r, h->batch.seeds.first + r->index);
     announce(h, r);
     add_known(h, r);
     add_to_sample(h, r);
@@ -280,6 +282,23 @@ static char *make_scratch(const struct hunt *h) {
     return path;
 }
 
+static void add_notes(struct hunt *h) {
+    json_t **notes = &h->batch.notes;
+    coverage_note_if_full(h->coverage, notes);
+    if (tally_is_full(h->repeated)) note_counts_add(notes, NOTE_TOO_MANY_CAUSES, NULL);
+    if (h->batch.totals.done > h->failed + h->unknown && !h->faults) note_counts_add(notes, NOTE_NO_FAULTS, NULL);
+
+    size_t cut = json_array_size(h->cut_seeds);
+    struct buffer text = {0};
+    for (size_t i = 0; i < cut; i++)
+        buffer_printf(&text, "%s%lld", i ? ", " : "", json_integer_value(json_array_get(h->cut_seeds, i)));
+    if (cut)
+        note_counts_add(notes, NOTE_CUT_SEEDS,
+                        text_printf("the time of --for ran out during %s %s, which %s not count",
+                                    cut > 1 ? "the seeds" : "seed", buffer_text(&text), cut > 1 ? "do" : "does"));
+    buffer_free(&text);
+}
+
 /*| @term hunt-limits [commands/hunting]
  *| How a [hunt](hunts.md#hunts) keeps to its time, and which runs it stores.
  *|
@@ -342,8 +361,7 @@ int hunt_run(struct hunt *h, struct error *e) {
     h->reasons = sort_groups(h->reasons);
     h->undecided_reasons = sort_groups(h->undecided_reasons);
     h->not_exercised_reasons = sort_groups(h->not_exercised_reasons);
-    coverage_warn_if_full(h->coverage);
-    if (tally_is_full(h->repeated)) warnings_add("the hunt has too many causes to store a run of each");
+    add_notes(h);
     if (!failed) add_commonalities(h);
     return failed;
 }
@@ -462,7 +480,8 @@ static json_t *untested_json(const struct hunt *h) {
  *| @option shrunk string -- the command that runs the shrunk scenario, or null
  *| @option shrinking object -- null, or the keys of `shrink-json`
  *| @option page string -- the path of the hunt's report, or null
- *| @option warnings string[] = absent -- the notes of all runs, without duplicates
+ *| @option notes object[] -- the notes of all runs, each once, as in `notes-json`
+ *| @option warnings string[] = absent -- their texts
  *| @option shards object = absent -- the [problems that a merge found](hunts.md#shards)
  *| @option version string -- the release of harrow */
 json_t *hunt_json(const struct hunt *h, int *status) {
@@ -510,6 +529,7 @@ json_t *hunt_json(const struct hunt *h, int *status) {
 
 void hunt_free(struct hunt *h) {
     free(h->failures);
+    json_decref(h->batch.notes);
     json_decref(h->causes);
     json_decref(h->reasons);
     json_decref(h->undecided_reasons);

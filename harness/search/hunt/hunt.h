@@ -85,8 +85,8 @@ void coverage_add_application(struct coverage *c, const struct run_result *r, js
 struct failure_groups coverage_test_failures(const struct coverage *c); /* which count seeds */
 json_t *coverage_cpu(const struct coverage *c); /* as in struct run_result; {} if nothing was measured */
 void coverage_add_log(struct coverage *c, const json_t *log);
-void coverage_warn_if_full(const struct coverage *c); /* with warnings_add */
-json_t *coverage_json(const struct coverage *c);      /* maps each moment to the number of runs that reached it */
+void coverage_note_if_full(const struct coverage *c, json_t **notes);
+json_t *coverage_json(const struct coverage *c); /* maps each moment to the number of runs that reached it */
 /* Returns one sentence for each operation that never succeeded, for each workload that was always unknown, and for an
  * application that nothing exercised. */
 json_t *coverage_untested(const struct coverage *c);

@@ -279,6 +279,11 @@ void hunt_run_seed(void *hunt, uint64_t index, const volatile sig_atomic_t *inte
         coverage_add(h->coverage, history, out->workload, out->verdict, log);
         coverage_add_application(h->coverage, worker_last_result(), log);
     }
-    if (history && h->stores_causes && !h->batch.real_time && !*interrupted) repeat_if_needed(h, interrupted, out);
+    if (history && h->stores_causes && !h->batch.real_time && !*interrupted) {
+        repeat_if_needed(h, interrupted, out);
+        o = h->options; /* without coverage */
+        o.seed = h->batch.seeds.first + index;
+        if (!pool_failed(out)) worker_store_for_notes(h->batch.claimed_notes, h->batch.store, o, interrupted, out);
+    }
     if (h->code) code_coverage_end_run(h->code, !out->interrupted);
 }

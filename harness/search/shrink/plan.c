@@ -164,7 +164,7 @@ static struct link_condition condition_for_fate(const struct frame_fate *fate, u
 static void add_message_fault(void *ctx, const struct trace_note *n) {
     struct message_search *x = ctx;
     bool hit = n->fate.copies != 1 || n->fate.reordered || n->fate.corrupted || n->fate.damaged;
-    for (uint32_t i = 0; i < x->plan->events_count && n->kind == NOTE_SEND; i++) {
+    for (uint32_t i = 0; i < x->plan->events_count && n->kind == TRACED_SEND; i++) {
         const struct journal_event *e = &x->plan->events[i];
         if (!hits_random_messages(e) || n->time_ns < e->at_ns || n->time_ns - e->at_ns >= e->lasts_ns ||
             !(e->spec.links[n->node] >> n->peer & 1))

@@ -105,6 +105,7 @@ static void test_free(struct test *t) {
     regression_free(t);
     json_decref(t->figures);
     json_decref(t->findings);
+    json_decref(t->notes);
     void *const owned[] = {t->file, t->name, t->error, t->expected, t->lacks, t->results, t->compared.data, t};
     for (size_t n = 0; n < sizeof owned / sizeof *owned; n++) free(owned[n]);
 }
@@ -222,7 +223,6 @@ static void add_file(struct suite *s, const char *file, bool is_named, struct bu
         const struct scenario *k = script_scenario(script);
         t->has_few_nodes = k->nemeses && k->world.nodes - k->world.spares < USUAL_NODES_MIN;
     }
-    if (!t->error) t->note = scenario_size_warning(script_scenario(script), t->options.target);
     for (size_t i = 0; !t->error && i < script_scenario(script)->expectations_count; i++)
         add_expectation(s, t, &script_scenario(script)->expectations[i]);
     script_free(script);
@@ -477,6 +477,7 @@ static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *int
     bool needs_report = s->stores && !o.report && outcome_of(t, out) == OUTCOME_INVALID;
     bool has_many = s->batch.for_ns || t->regression.cause;
     if (needs_report && (!has_many || t->progress->reports++ < REPORTS_MAX)) store_failure(s, o, interrupted, out);
+    if (s->stores && out->measured) worker_store_for_notes(s->batch.claimed_notes, s->batch.store, o, interrupted, out);
     t->progress->running--;
 }
 
@@ -511,6 +512,7 @@ static void on_report(void *ctx, const struct pool_report *r) {
     memcpy(t->results[(uint32_t)r->index].figures, r->figures, sizeof r->figures);
     if (!t->done++ || r->ops_ok < t->ops_ok_min) t->ops_ok_min = r->ops_ok;
     findings_collect(&t->findings, r, t->options.seed + (uint32_t)r->index);
+    note_counts_add_run(&t->notes, r, t->options.seed + (uint32_t)r->index);
     if (t->optional && !t->lacks && r->refused) t->lacks = need_of_refusal(t, r);
     t->asked_needs |= r->asked_needs;
     t->counts[outcome]++;

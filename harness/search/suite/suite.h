@@ -41,7 +41,6 @@ struct test { /* a scenario with its options */
     char *file, *name;
     const char *target; /* as suite.targets names it; NULL in a suite with one target */
     char *error;        /* why the test cannot run, or NULL */
-    const char *note;   /* a warning about its scenario, or NULL */
     struct source source;
     struct run_options options; /* options.seed is the first seed */
     uint64_t seeds, weight;
@@ -56,6 +55,7 @@ struct test { /* a scenario with its options */
     uint64_t done, counts[OUTCOMES], ops_ok, ops_ok_min;
     double seconds;
     json_t *findings;            /* as findings_collect sets it */
+    json_t *notes;               /* counts, as in note_counts.h */
     json_t *figures;             /* maps each figure to its values in the valid runs */
     struct run_metrics *metrics; /* by run, in shared memory, since they do not fit into a pool_report */
     uint64_t late_after_ns;      /* with a baseline, the threshold of its availability */

@@ -1,5 +1,5 @@
 /* Judges the tests of a suite, and returns the results as JSON. The unprinted part of a test has:
- *   name, note, ops_ok_mean, not_completed
+ *   name, ops_ok_mean, not_completed
  *   as_expected          how many runs failed as expected, and in which checks
  *   expected_note        what those failures do and do not show
  *   expected_elsewhere   the expected failure may be in another shard
@@ -11,7 +11,7 @@
  *   runs                 on request, each seed with its enum case_result; but not for a test that counts as a whole
  *   result, baseline     the enum case_result of the test as a whole, and of its comparison with the baseline
  *   run, figures         for the index: the id of the first failure, and the medians
- * That of the suite has `runs` (their number), `notes` and `problem`. */
+ * That of the suite has `runs` (their number), `remarks` and `problem`. */
 #include "harness/search/suite/suite.h"
 
 #include "reports/reports.h"
@@ -259,9 +259,10 @@ json_t *test_json(const struct suite *s, const struct test *t, bool with_runs) {
     json_object_set_new(o, "baseline", result_text((char *)t->compared.data));
     json_object_set_new(o, "findings", t->findings ? json_incref(t->findings) : json_array());
     json_object_set_new(o, "failures", worst_seeds(s, t, &run));
+    note_counts_report(t->notes, o);
 
-    json_t *more = json_pack("{s:o, s:s?, s:o, s:o}", "name", result_text(t->name), "note", t->note, "run",
-                             json_text(run), "figures", baseline_medians(t));
+    json_t *more = json_pack("{s:o, s:o, s:o}", "name", result_text(t->name), "run", json_text(run), "figures",
+                             baseline_medians(t));
     uint64_t unfinished = s->batch.for_ns ? 0 : t->due - t->done;
     bool elsewhere = t->expected && !t->counts[OUTCOME_EXPECTED] && t->due < t->seeds;
     json_object_set_new(more, "ops_ok_mean", json_integer((json_int_t)(t->done ? t->ops_ok / t->done : 0)));
@@ -290,6 +291,19 @@ static void describe_unknown_share(const struct suite *s, struct buffer *out) {
                   s->batch.totals.done, 100.0 * (double)unknown / (double)s->batch.totals.done, s->unknown_max_percent);
 }
 
+static void add_notes(const struct suite *s, json_t *root) {
+    json_t *all = NULL;
+    size_t left_out = json_array_size(s->left_out);
+    for (size_t i = 0; i < s->count; i++)
+        note_counts_merge(&all, s->tests[i]->notes, s->count > 1 ? s->tests[i]->name : NULL);
+    if (left_out)
+        note_counts_add(&all, NOTE_TESTS_LEFT_OUT,
+                        text_printf("%zu test%s could not run here, and %s left out", left_out, plural(left_out),
+                                    left_out == 1 ? "was" : "were"));
+    note_counts_report(all, root);
+    json_decref(all);
+}
+
 /*| @term test-json [json/results]
  *| The result of `harrow test`.
  *|
@@ -302,6 +316,7 @@ static void describe_unknown_share(const struct suite *s, struct buffer *out) {
  *|   The name `skipped: CHECK` counts the seeds that skipped an optional check.
  *| - `regression`: null, or the fields of a [regression test](hunts.md#regression-tests). `failed_now` counts the
  *|   seeds that had its cause, and `other_causes` has the `count` and the lowest `seed` of each other one.
+ *| - `notes`: those of this test alone.
  *| - `failures`: each has `replay`, the command that runs its seed again, and `replay_folder`, the command that replays
  *|   the run directory.
  *| @option verdict string -- `valid`, `invalid` or `unknown`
@@ -310,13 +325,14 @@ static void describe_unknown_share(const struct suite *s, struct buffer *out) {
  *|   only if there are any
  *| @option baseline object = absent -- with `--baseline`: the numbers of tests that were `compared` and `recorded`
  *| @option wall_seconds seconds -- the real time that the suite took
- *| @option warnings string[] = absent -- the notes of all runs, without duplicates
+ *| @option notes object[] -- the notes of all runs, each once, as in `notes-json`
+ *| @option warnings string[] = absent -- their texts
  *| @option shards object = absent -- the [problems that a merge found](hunts.md#shards)
  *| @option version string -- the release of harrow */
 json_t *suite_json(const struct suite *s, bool with_runs) {
-    struct buffer notes = {0}, problem = {0};
-    if (suite_unknown_runs(s)) describe_unknown_share(s, &notes);
-    if (s->baseline) baseline_describe(s, &notes);
+    struct buffer remarks = {0}, problem = {0};
+    if (suite_unknown_runs(s)) describe_unknown_share(s, &remarks);
+    if (s->baseline) baseline_describe(s, &remarks);
     if (*s->error.text || !s->batch.ended)
         buffer_printf(&problem, "%s\n", *s->error.text ? s->error.text : "the suite did not finish");
     if (has_too_many_unknown(s)) describe_unknown_share(s, &problem);
@@ -328,12 +344,13 @@ json_t *suite_json(const struct suite *s, bool with_runs) {
     json_t *root = json_pack("{s:s, s:o, s:f}", "verdict", verdict_name(suite_verdict(s)), "scenarios", tests,
                              "wall_seconds", batch_seconds(&s->batch));
     if (s->left_out) json_object_set(root, "left_out", s->left_out);
+    add_notes(s, root);
     if (s->baseline)
         json_object_set_new(
             root, "baseline",
             json_pack("{s:I, s:I}", "compared", (json_int_t)s->compared, "recorded", (json_int_t)s->recorded));
     json_object_set_new_nocheck(root, UNPRINTED,
-                                json_pack("{s:I, s:o, s:o}", "runs", (json_int_t)s->batch.totals.done, "notes",
-                                          take_text(&notes), "problem", take_text(&problem)));
+                                json_pack("{s:I, s:o, s:o}", "runs", (json_int_t)s->batch.totals.done, "remarks",
+                                          take_text(&remarks), "problem", take_text(&problem)));
     return root;
 }

@@ -283,7 +283,7 @@ void slot_on_connection_lost(struct client_slot *c, struct prng *p) {
 /* One timeout is enough for both reads and writes to leave a silent node. */
 static void on_try_timeout(struct client_slot *c) {
     if (now_ns(c) < c->all->congested_until_ns && !c->all->rules.never_waits) {
-        world_warn(c->all->world, "many answers were late, so clients waited beyond try_timeout instead of retrying");
+        world_note(c->all->world, NOTE_PATIENT_CLIENTS);
         c->try_deadline_ns = c->all->congested_until_ns;
         set_timer(c);
         return;

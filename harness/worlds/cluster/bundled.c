@@ -301,7 +301,7 @@ static bool passes_setting(struct cluster *c, uint8_t node, enum setting_id id) 
     if (id != SETTING_SEGMENT_BYTES && id != SETTING_SNAPSHOT_BYTES) return true;
     if (setting_is_default(&script_settings[id], &c->config)) return false;
     if (!*node_target(c, node)->bin) return true;
-    world_warn(&c->world, "another build of harrow may lack segment_bytes and snapshot_bytes, so it got neither");
+    world_note(&c->world, NOTE_OTHER_BUILD);
     return false;
 }
 

@@ -250,10 +250,7 @@ static void set_reason(struct cluster_client *c, const char *reason, enum error_
     c->reason_kind = kind;
     /* A longer reason may also be a refusal, such as "cluster ID mismatch". */
     c->guessed = kind == ERROR_MISMATCH && strcmp(reason, "mismatch") != 0;
-    if (c->guessed)
-        world_warn(&c->cluster->world,
-                   "a reason that only contains the word \"mismatch\" was taken for a comparison that did not match; "
-                   "return exactly \"mismatch\" for that, and avoid the word in other reasons");
+    if (c->guessed) world_note(&c->cluster->world, NOTE_GUESSED_MISMATCH);
 }
 
 static void set_timer(struct cluster_client *c, uint64_t due_ns) {

@@ -43,8 +43,7 @@ static void write_back(struct cluster *c) {
 }
 
 static void configure_disks(struct cluster *c) {
-    if (!c->host->has_disks && c->host->real_time && c->config.sync_given)
-        world_warn(&c->world, "FUSE is missing, so syncs took as long as on this machine, whatever `sync` says");
+    if (!c->host->has_disks && c->host->real_time && c->config.sync_given) world_note(&c->world, NOTE_REAL_SYNCS);
     if (!c->host->has_disks) return;
     struct filesystem_settings s = {.folder_sync = c->config.folder_sync, .simulated = !c->host->real_time};
     if (c->host->real_time && c->config.sync_given) {
@@ -252,6 +251,7 @@ static void free_world(struct world *w) {
     if (c->driver_state) c->driver->close(c);
     if (c->host) c->host->ops->free(c->host);
     inside_close(c);
+    notes_free(&w->caveats.notes);
     free(c->world.activity.disks.list);
     json_decref(w->caveats.later_targets);
     json_decref(w->activity.cpu);

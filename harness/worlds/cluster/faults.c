@@ -47,9 +47,8 @@ static void keep_tcp_checksums(struct cluster *c, struct fault_spec *spec) {
     spec->link = link_condition_add(spec->link, (struct link_condition){.damage_ppm = ppm});
     if (c->corruption_noted) return;
     c->corruption_noted = true;
-    static const char mixed[] = "only some services have `checksums`, so harrow dropped the corrupted frames of all";
     for (uint32_t i = 0; i < c->target->services.count; i++)
-        if (c->target->of_service[i].checksums) world_warn(&c->world, mixed);
+        if (c->target->of_service[i].checksums) world_note(&c->world, NOTE_MIXED_CHECKSUMS);
     world_log(&c->world, NODE_NONE,
               "%s has no checksums of its own; so the TCP checksums of damaged frames stay wrong, and the "
               "kernel drops these frames",

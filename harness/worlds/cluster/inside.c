@@ -80,7 +80,6 @@ struct inside {
     bool timer_set, setup_is_complete;
     bool rereads;             /* harrow is reading a file of assertions for the second time */
     struct buffer plain;      /* the current log line without its colours */
-    char warning[128];        /* about an assertion whose JSON breaks off */
     char *variables[2];       /* those that inside_follow returned last */
     struct error first_error; /* the first line of any node that looks like one, before the run begins */
 };
@@ -256,8 +255,7 @@ bool inside_setup_is_complete(const struct cluster *c) {
 
 static void on_setup_signal(struct cluster *c) {
     if (!c->inside->setup_is_complete && c->config.tests.enabled && c->world.caller.history->faults_count)
-        world_warn(&c->world, "a node sent setup_complete only after a fault had begun; to wait for that signal, set "
-                              "tests.setup_complete to true");
+        world_note(&c->world, NOTE_LATE_SETUP);
     c->inside->setup_is_complete = true;
 }
 
@@ -277,11 +275,8 @@ static void on_assertion_line(struct cluster *c, const struct followed_file *fil
     if (!json) json = json_loadb((const char *)line.data, line.size, DECODE_FLAGS, &why); /* for a huge integer */
     if (!json) json = parse_without_details(line);
     if (!json && !has_newline && (size_t)why.position >= line.size) {
-        if (!file->execution)
-            snprintf(c->inside->warning, sizeof c->inside->warning,
-                     "an assertion of %s breaks off, so harrow left it out", node_name(file->node).text);
-        world_warn(&c->world, file->execution ? "an assertion of a test command breaks off, so harrow left it out"
-                                              : c->inside->warning);
+        world_note_printf(&c->world, NOTE_BROKEN_ASSERTION, "an assertion of %s breaks off, so harrow left it out",
+                          file->execution ? "a test command" : node_name(file->node).text);
         return;
     }
     const json_t *assertion = json_object_get(json, KEY);
@@ -352,7 +347,6 @@ static uint64_t match_line(struct cluster *c, const struct followed_file *log, s
 }
 
 static void on_log_line(struct cluster *c, const struct followed_file *log, struct bytes line) {
-    static const char long_line[] = "harrow searched a very long log line in pieces, and may have missed a failure";
     struct inside *in = c->inside;
     if (line.data[line.size - 1] == '\r') line.size--;
     if (c->target->routed) inside_on_event(c, log->node, EVENT_LOGS, line);
@@ -362,7 +356,7 @@ static void on_log_line(struct cluster *c, const struct followed_file *log, stru
     for (uint32_t i = 0; i < in->patterns->count; i++) {
         if (in->patterns->items[i].exempt >> log->node & 1) continue;
         if (line.size > LOG_WINDOW_BYTES && in->patterns->items[i].kind == LOG_FAILURE)
-            world_warn(&c->world, long_line);
+            world_note(&c->world, NOTE_LONG_LINE);
         if (!(matches >> i & 1)) continue;
         if (in->patterns->items[i].kind == LOG_MOMENT)
             inside_on_moment(c, log->node, in->patterns->items[i].moment);

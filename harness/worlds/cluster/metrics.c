@@ -26,9 +26,9 @@ void metrics_begin(struct cluster *c) {
     struct host *h = c->host;
     if (!c->config.metrics.count) return;
     if (!c->metrics_file || !third_party_has(c->metrics_file, "metrics")) {
-        world_warn(&c->world, c->metrics_file
-                                  ? "no metrics were recorded, because the target file has no function `metrics`"
-                                  : "no metrics were recorded, because a node program has no metrics endpoint");
+        world_note_printf(&c->world, NOTE_NO_METRICS, "no metrics were recorded, because %s",
+                          c->metrics_file ? "the target file has no function `metrics`"
+                                          : "a node program has no metrics endpoint");
         return;
     }
 
@@ -44,7 +44,8 @@ void metrics_read(struct cluster *c) {
 void metrics_finish(struct cluster *c) {
     if (!c->scrapers) return;
     uint32_t nodes = first_nodes(c->config.nodes) & ~c->world.activity.vacant;
-    for (const char *const *note = scrapers_notes(c->scrapers, nodes); *note; note++) world_warn(&c->world, *note);
+    for (const char *const *note = scrapers_notes(c->scrapers, nodes); *note; note++)
+        world_note_printf(&c->world, NOTE_NO_METRICS, "%s", *note);
 }
 
 void metrics_close(struct cluster *c) {

@@ -113,8 +113,7 @@ void restart_after_exit(struct cluster *c, uint8_t program, const struct node_ex
         return;
     }
 
-    world_warn(&c->world, "after the faults, a node failed to start three times in the same way, so harrow restarted "
-                          "it less often, and not at all after `settle`");
+    world_note(&c->world, NOTE_FAILED_STARTS);
     if (now_ns > r->recovered_by_ns) return;
     uint64_t delay_ns = RESTART_DELAY_NS << MIN(p->alike_exits - ALIKE_EXITS + 1, 16);
     delay_ns = MAX(RESTART_DELAY_NS, MIN(delay_ns, (r->recovered_by_ns - now_ns) / 2));

@@ -340,13 +340,10 @@ static void complete_job(struct cluster *c, uint8_t node) {
         return;
     }
 
-    struct history *h = c->world.caller.history;
-    char *text =
-        xformat("%s exited with status 0 and has no health check, so harrow took it for a job that has completed. If "
-                "it runs your tests, give it suite = true",
-                service->name);
-    world_warn(&c->world, history_text(h, history_intern(h, text)));
-    free(text);
+    world_note_printf(&c->world, NOTE_GUESSED_JOB,
+                      "%s exited with status 0 and has no health check, so harrow took it for a job that has "
+                      "completed. If it runs your tests, give it suite = true",
+                      service->name);
 }
 
 void node_on_exit(void *cluster, uint8_t node, uint8_t program, int status) {
@@ -398,8 +395,7 @@ void node_on_exit(void *cluster, uint8_t node, uint8_t program, int status) {
         machine_on_exit(&c->machine, node, status);
         c->host->ops->check_machine(c->host);
     }
-    if (!ordered && world_identity(&c->world, node) != node)
-        world_warn(&c->world, "a twin exited by itself; that is no failure, but see in its log whether it ever worked");
+    if (!ordered && world_identity(&c->world, node) != node) world_note(&c->world, NOTE_TWIN_EXITED);
     world_exit(&c->world, x, n->ended);
     if (crash && !world_is_byzantine(&c->world, node))
         cluster_violate(c, "assertion of a node", "%s %s", node_name(node).text, n->ended);
@@ -493,8 +489,7 @@ static struct error describe_wait(struct cluster *c, uint8_t node, uint64_t wait
 }
 
 void supervisor_halt(struct cluster *c, const char *why) {
-    struct history *h = c->world.caller.history;
-    world_warn(&c->world, history_text(h, history_intern(h, why)));
+    world_note_printf(&c->world, NOTE_HALTED, "%s", why);
     c->world.caveats.halted = true;
 }
 

@@ -13,8 +13,7 @@ static int copy_disk(struct cluster *c, uint8_t original, uint8_t slot, struct e
     struct node_condition before = faults_on_node(&c->faults, original), stopped = {.paused = true};
     bool must_stop = h->real_time && node_still_runs(c, original);
     if (must_stop && !cluster_fault_ops.apply(c, original, FAULT_PAUSE, &stopped))
-        world_warn(&c->world,
-                   "a node did not stop while harrow copied its disk, so its twin may have found damaged files");
+        world_note(&c->world, NOTE_TWIN_COPY);
     struct filesystem *disk = h->node[slot].filesystem;
     int failed = disk ? filesystem_copy(disk, h->node[original].filesystem, e) : h->files->copy(h, original, slot, e);
     if (must_stop) cluster_fault_ops.apply(c, original, FAULT_PAUSE, &before);

@@ -42,7 +42,7 @@ void host_init(struct host *h, const struct host_ops *ops, const struct host_use
 /* Unless the fault has affected packets, too, its evidence counts only requests or segments. */
 void host_end_stream_fault(struct host *h, struct active_fault *f, struct stream_outcome outcome) {
     if (!f->evidence.affected) f->evidence = outcome.evidence;
-    if (outcome.warning) world_warn(h->user.world, outcome.warning);
+    if (outcome.warning) world_note_printf(h->user.world, NOTE_MISSED_STREAMS, "%s", outcome.warning);
 }
 
 int host_make_folder(const char *path, struct error *e) {

@@ -78,7 +78,7 @@ static void inspect_file(struct inspection *s, const char *path, const struct st
                                                : "its working directory");
     for (char *at = h->stray_data; *at; at++)
         if ((unsigned char)*at < ' ' || *at == 0x7f) *at = '?';
-    world_warn(h->user.world, h->stray_data);
+    world_note_printf(h->user.world, NOTE_STRAY_DATA, "%s", h->stray_data);
 }
 
 /* Until it has executed its program, a child has harrow's own files open. */

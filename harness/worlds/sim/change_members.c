@@ -29,7 +29,7 @@ static struct member_id enlist(struct world *w, uint8_t node) {
     if (checks_reads(s)) reads_observe_reset(&s->reads, node, true);
     if (s->config.invariants) oracle_enlist(s->oracle, node, n->incarnation);
     if (world_is_traced(w))
-        trace_node(s, NOTE_STEP, node, "is set up with an empty disk, as incarnation %u", n->incarnation);
+        trace_node(s, TRACED_STEP, node, "is set up with an empty disk, as incarnation %u", n->incarnation);
     sim_hash_word(s, hash_mix(node, n->incarnation));
     node_start_soon(n);
     return (struct member_id){.incarnation = n->incarnation};
@@ -38,7 +38,7 @@ static struct member_id enlist(struct world *w, uint8_t node) {
 static void retire(struct world *w, uint8_t node) {
     struct sim *s = (struct sim *)w;
     if (w->activity.vacant >> node & 1) return;
-    if (world_is_traced(w)) trace_node(s, NOTE_STEP, node, "is retired");
+    if (world_is_traced(w)) trace_node(s, TRACED_STEP, node, "is retired");
     node_crash(&s->node[node], NULL);
     faults_vacate(&s->faults, node);
     w->activity.vacant |= 1u << node;

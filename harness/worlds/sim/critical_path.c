@@ -166,9 +166,7 @@ void path_split(struct sim *s, struct sim_client *c, uint64_t token, uint64_t an
         add_chain(&search, first, s->now_ns, parts);
         return;
     }
-    if (!search.request || search.count == SEARCHED_MAX)
-        world_warn(&s->world,
-                   "some operations overlapped too many messages, so the parts of their latency are estimates");
+    if (!search.request || search.count == SEARCHED_MAX) world_note(&s->world, NOTE_ESTIMATED_PARTS);
     uint64_t taken_ns = search.request ? MAX(search.request->taken_ns, sent->arrives_ns) : sent->arrives_ns;
     parts->ns[PART_CPU] += taken_ns - sent->arrives_ns;
     add_other_chain(s, answer, taken_ns, try->node, parts);

@@ -70,7 +70,7 @@ static bool apply_condition(void *world, uint8_t node, enum fault_kind kind, con
     if (kind == FAULT_CLOCK) observe_drift(s);
     if (kind != FAULT_PAUSE || c->paused == n->paused) return false;
     n->paused = c->paused;
-    if (world_is_traced(&s->world)) trace_node(s, NOTE_STEP, n->id, "%s", n->paused ? "is stopped" : "continues");
+    if (world_is_traced(&s->world)) trace_node(s, TRACED_STEP, n->id, "%s", n->paused ? "is stopped" : "continues");
     if (!n->paused) node_resume(n);
     return false;
 }

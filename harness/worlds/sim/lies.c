@@ -195,7 +195,7 @@ static void report(struct sim *s, const struct active_fault *a, const struct fra
     endpoint_name(s, truth->to, truth->client, receiver);
     if (a->evidence.affected == 1) world_log(&s->world, truth->from, "lies to %s: %s \"%s\"", receiver, what, text);
     if (world_is_traced(&s->world))
-        trace_node(s, NOTE_RARE_EFFECT, truth->from, "lies to %s: %s \"%s\"", receiver, what, text);
+        trace_node(s, TRACED_RARE_EFFECT, truth->from, "lies to %s: %s \"%s\"", receiver, what, text);
 }
 
 static void report_change(struct sim *s, const struct active_fault *a, uint32_t truth, const struct liar *l) {
@@ -222,7 +222,7 @@ static bool is_in_storm(struct sim *s, const struct frame *f, struct sent_kind *
         memset(k->messages, 0, sizeof k->messages);
     }
     if (!f->kind || ++k->messages[f->to] <= MESSAGES_PER_S) return false;
-    world_warn(&s->world, "a liar was caught in a storm of messages, and withheld those beyond 20,000 a second");
+    world_note(&s->world, NOTE_LIAR_IN_STORM);
     return true;
 }
 

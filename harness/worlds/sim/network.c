@@ -175,7 +175,7 @@ NEVER_INLINE static void transmit_frame(struct sim *s, uint32_t id, bool was_hel
         l->busy_ns += (f->size + (uint64_t)FRAME_HEADER_BYTES) * NS_PER_S / l->condition.rate_bytes_per_s;
     if (is_limited) world_queued(&s->world, l->queue.free_at_ns - s->now_ns);
     if (is_limited && !fate.copies && l->condition.rate_bytes_per_s == s->config.bandwidth)
-        world_warn(&s->world, "the queue of an overloaded link was full, so messages were lost");
+        world_note(&s->world, NOTE_FULL_LINK);
     if (l->faults) faults_on_frame(&s->faults, f->from, f->to, &fate, is_limited);
     if (world_is_traced(&s->world) && !was_held) trace_send(s, f, &fate);
     if (fate.copies == 2) schedule_arrival(s, l, frame_copy(s, id), fate.delay_ns[1], false);

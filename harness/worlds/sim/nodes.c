@@ -135,7 +135,7 @@ static void env_fatal(void *ctx, bool assertion, const char *reason) {
     struct sim_node *n = ctx;
     struct sim *s = n->sim;
     if (assertion && s->config.invariants) oracle_assertion(s->oracle, n->id, reason);
-    if (world_is_traced(&s->world)) trace_node(s, NOTE_RARE_EFFECT, n->id, "stops itself: %s", reason);
+    if (world_is_traced(&s->world)) trace_node(s, TRACED_RARE_EFFECT, n->id, "stops itself: %s", reason);
     world_log(&s->world, n->id, "%s", reason);
     world_note_disk(&s->world, n->id, &n->disk.counters, s->now_ns);
     world_exit(&s->world, (struct node_exit){.node = n->id, .status = 1, .failed_assertion = assertion}, reason);
@@ -316,7 +316,7 @@ void node_boot(struct sim_node *n) {
     if (n->up || faults_on_node(&s->faults, n->id).down) return;
     n->lost_power = false;
     if (faults_fail_start(&s->faults, n->id, "")) {
-        if (world_is_traced(&s->world)) trace_node(s, NOTE_DOWN, n->id, "does not start: a fault prevents it");
+        if (world_is_traced(&s->world)) trace_node(s, TRACED_DOWN, n->id, "does not start: a fault prevents it");
         node_schedule_boot(n, NS_PER_S);
         return;
     }
@@ -350,7 +350,7 @@ void node_boot(struct sim_node *n) {
     if (replica_start(n->replica, &c, &env, node_clock(n), &e) != 0) {
         n->up = false;
         s->booting = false;
-        if (world_is_traced(&s->world)) trace_node(s, NOTE_DOWN, n->id, "does not start: %s", e.text);
+        if (world_is_traced(&s->world)) trace_node(s, TRACED_DOWN, n->id, "does not start: %s", e.text);
         world_log(&s->world, n->id, "%s", e.text);
         node_schedule_boot(n, NS_PER_S);
         return;
@@ -373,7 +373,7 @@ void node_crash(struct sim_node *n, const struct disk_crash *power_loss) {
         sim_disk_power_loss(&n->disk, *power_loss);
     else
         sim_disk_process_crash(&n->disk);
-    if (world_is_traced(&n->sim->world)) trace_node(n->sim, NOTE_DOWN, n->id, "%s", how);
+    if (world_is_traced(&n->sim->world)) trace_node(n->sim, TRACED_DOWN, n->id, "%s", how);
     if (n->up) record_sample(n, SAMPLE_NODE_DOWN);
     if (power_loss)
         n->lost_power = true;
@@ -396,7 +396,7 @@ void node_crash(struct sim_node *n, const struct disk_crash *power_loss) {
 void node_terminate(struct sim_node *n, uint64_t grace_ns) {
     struct sim *s = n->sim;
     if (!n->up || n->stopping) return;
-    if (world_is_traced(&s->world)) trace_node(s, NOTE_STEP, n->id, "is told to stop");
+    if (world_is_traced(&s->world)) trace_node(s, TRACED_STEP, n->id, "is told to stop");
     n->stopping = true;
     bool handles_signal = !n->paused; /* a paused process does not handle the signal */
     uint64_t within_ns = handles_signal && grace_ns > SHUTDOWN_LIMIT_NS ? SHUTDOWN_LIMIT_NS : grace_ns;
@@ -471,7 +471,7 @@ void node_resume(struct sim_node *n) {
 void node_on_timer(struct sim_node *n, uint8_t id, uint64_t sequence) {
     if (!n->up || n->timer_sequence[id] != sequence) return; /* the timer was cancelled or replaced */
     n->timer_sequence[id] = 0;
-    if (world_is_traced(&n->sim->world)) trace_node(n->sim, NOTE_STEP, n->id, "is woken by a timer");
+    if (world_is_traced(&n->sim->world)) trace_node(n->sim, TRACED_STEP, n->id, "is woken by a timer");
     /* A leader's timer begins its next round of messages. Other timers begin an election, or a new attempt. */
     enum latency_part part = n->probe.role == ROLE_LEADER ? PART_QUEUE : PART_LEADER;
     n->sim->paths.cause = path_add_wait(n->sim, (struct wait){0, n->sim->now_ns, NO_WAIT, part, n->id});

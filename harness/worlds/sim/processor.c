@@ -92,7 +92,7 @@ static void begin_turn(struct sim_node *n) {
 static void end_turn(struct sim_node *n) {
     n->processor.in_turn = false;
     if (!n->up) return;
-    if (world_is_traced(&n->sim->world)) trace_node(n->sim, NOTE_STEP, n->id, "ends its turn");
+    if (world_is_traced(&n->sim->world)) trace_node(n->sim, TRACED_STEP, n->id, "ends its turn");
     n->sim->paths.cause = n->processor.turn_cause;
     if (n->sim->paths.wanted) n->sim->paths.cause = path_add_batch(n, PART_CPU, n->processor.turn_ns, n->sim->now_ns);
     replica_end_turn(n->replica);
@@ -132,7 +132,7 @@ void processor_enqueue(struct sim_node *n, struct heap_item item) {
     if ((item.payload & 0xff) == EV_FRAME) {
         uint32_t frame = (uint32_t)(item.payload >> 16);
         if (p->queued_bytes >= QUEUE_BYTES_MAX) {
-            world_warn(&n->sim->world, "the queue of an overloaded CPU was full, so messages were lost");
+            world_note(&n->sim->world, NOTE_FULL_CPU);
             if (world_is_traced(&n->sim->world)) trace_arrival(n->sim, &n->sim->frames[frame], "DROPS (queue full)");
             frame_release(n->sim, frame);
             return;

@@ -170,7 +170,7 @@ static bool transfer_leadership(struct world *w, uint8_t to) {
     uint8_t from = current_leader(w);
     if (from == NODE_NONE || to >= s->nodes || s->node[from].paused) return false;
     struct sim_node *n = &s->node[from];
-    if (world_is_traced(w)) trace_node(s, NOTE_STEP, from, "is asked to hand over to n%u", to + 1u);
+    if (world_is_traced(w)) trace_node(s, TRACED_STEP, from, "is asked to hand over to n%u", to + 1u);
     replica_transfer(n->replica, node_clock(n), to);
     node_after_step(n);
     return true;
@@ -223,6 +223,7 @@ static void free_nodes(struct sim *s) {
 
 static void sim_free(struct world *w) {
     struct sim *s = (struct sim *)w;
+    notes_free(&w->caveats.notes);
     free_nodes(s);
     sim_network_free(s);
     clients_free(s);

@@ -376,7 +376,7 @@ enum { ENDPOINT_NAME_MAX = 24 };
 void endpoint_name(const struct sim *s, uint8_t endpoint, uint32_t client, char out[ENDPOINT_NAME_MAX]);
 void frame_text(const struct sim *s, const struct frame *f, char *out, size_t size);
 void frame_name(const struct sim *s, const struct frame *f, char name[MESSAGE_NAME_MAX]);
-void trace_node(struct sim *s, enum note_kind kind, uint8_t node, const char *format, ...) PRINTF_LIKE(4, 5);
+void trace_node(struct sim *s, enum traced_kind kind, uint8_t node, const char *format, ...) PRINTF_LIKE(4, 5);
 void trace_input(const struct sim_node *n, enum trace_step step, uint64_t began_ns, const char *text);
 void trace_durable(const struct sim_node *n, uint64_t written);
 void trace_send(struct sim *s, const struct frame *f, const struct frame_fate *fate);

@@ -71,10 +71,10 @@ PRINTF_LIKE(2, 3) static void print_line(struct sim *s, const char *format, ...)
 
 static void emit_note(struct sim *s, struct trace_note n) {
     n.time_ns = s->now_ns;
-    world_note(&s->world, &n);
+    world_trace_note(&s->world, &n);
 }
 
-void trace_node(struct sim *s, enum note_kind kind, uint8_t node, const char *format, ...) {
+void trace_node(struct sim *s, enum traced_kind kind, uint8_t node, const char *format, ...) {
     char text[400];
     va_list args;
     va_start(args, format);
@@ -86,12 +86,12 @@ void trace_node(struct sim *s, enum note_kind kind, uint8_t node, const char *fo
 
 void trace_input(const struct sim_node *n, enum trace_step step, uint64_t began_ns, const char *text) {
     print_line(n->sim, "n%u %s", n->id + 1u, text);
-    emit_note(n->sim,
-              (struct trace_note){.kind = NOTE_STEP, .node = n->id, .step = step, .began_ns = began_ns, .text = text});
+    emit_note(n->sim, (struct trace_note){
+                          .kind = TRACED_STEP, .node = n->id, .step = step, .began_ns = began_ns, .text = text});
 }
 
 void trace_durable(const struct sim_node *n, uint64_t written) {
-    emit_note(n->sim, (struct trace_note){.kind = NOTE_DURABLE, .node = n->id, .index = written});
+    emit_note(n->sim, (struct trace_note){.kind = TRACED_DURABLE, .node = n->id, .index = written});
 }
 
 struct frame_description {
@@ -173,7 +173,7 @@ void trace_send(struct sim *s, const struct frame *f, const struct frame_fate *f
     buffer_free(&faults);
     if (s->capture) capture_frame(s, f, f->from);
     emit_frame_note(
-        s, f, (struct trace_note){.kind = NOTE_SEND, .node = f->from, .peer = f->to, .text = w.text, .fate = *fate});
+        s, f, (struct trace_note){.kind = TRACED_SEND, .node = f->from, .peer = f->to, .text = w.text, .fate = *fate});
 }
 
 void trace_arrival(struct sim *s, const struct frame *f, const char *problem) {
@@ -181,9 +181,9 @@ void trace_arrival(struct sim *s, const struct frame *f, const char *problem) {
     print_line(s, "%s %s from %s: %s (after %.6f s)", w.to, problem ? problem : "gets", w.from, w.text,
                (double)(s->now_ns - f->sent_ns) / 1e9);
     if (s->capture && !problem && f->from != f->to) capture_frame(s, f, f->to);
-    emit_frame_note(
-        s, f,
-        (struct trace_note){.kind = problem ? NOTE_LOST : NOTE_STEP, .node = f->to, .peer = f->from, .text = w.text});
+    emit_frame_note(s, f,
+                    (struct trace_note){
+                        .kind = problem ? TRACED_LOST : TRACED_STEP, .node = f->to, .peer = f->from, .text = w.text});
 }
 
 void trace_effect(struct sim *s, uint8_t node, const struct effect *e) {
@@ -192,8 +192,9 @@ void trace_effect(struct sim *s, uint8_t node, const struct effect *e) {
                          (e->kind == EFFECT_SNAPSHOT_RECEIVE && e->last);
     if (!effect_text(s->protocol, e, text, sizeof text)) return;
     print_line(s, "n%u %s", node + 1u, text);
-    emit_note(s, (struct trace_note){
-                     .kind = turning_point ? NOTE_RARE_EFFECT : NOTE_EFFECT, .node = node, .text = text, .effect = e});
+    emit_note(s,
+              (struct trace_note){
+                  .kind = turning_point ? TRACED_RARE_EFFECT : TRACED_EFFECT, .node = node, .text = text, .effect = e});
 }
 
 /* Reports that the node uses another configuration, or has learnt that its configuration is committed. */
@@ -203,10 +204,10 @@ static void trace_members(struct sim_node *n) {
     bool committed;
     const struct members *m = replica_members(n->replica, &index, &committed);
     if (!members_equal(m, &n->traced_members))
-        trace_node(n->sim, NOTE_MEMBERS, n->id, "uses the %sconfiguration of index %lu (%s)",
+        trace_node(n->sim, TRACED_MEMBERS, n->id, "uses the %sconfiguration of index %lu (%s)",
                    committed ? "committed " : "", index, members_text(m, text));
     else if (committed && !n->traced_committed && index)
-        trace_node(n->sim, NOTE_EFFECT, n->id, "takes the configuration of index %lu as committed", index);
+        trace_node(n->sim, TRACED_EFFECT, n->id, "takes the configuration of index %lu as committed", index);
     n->traced_members = *m;
     n->traced_committed = committed;
 }
@@ -215,7 +216,7 @@ void trace_state(struct sim_node *n) {
     if (n->sim->protocol->members) trace_members(n);
     const struct probe *p = &n->probe;
     bool ballots = n->sim->protocol->ballots;
-    emit_note(n->sim, (struct trace_note){.kind = NOTE_STATE,
+    emit_note(n->sim, (struct trace_note){.kind = TRACED_STATE,
                                           .node = n->id,
                                           .role = p->role,
                                           .term = ballots ? ballot_round(p->term) : p->term,
@@ -228,5 +229,5 @@ void trace_state(struct sim_node *n) {
 void trace_completion(struct sim *s, const struct completion *c) {
     print_line(s, "client %s: operation %u ends %s", name_of_client(s, c->op, c->client).text, c->op,
                history_status_names[c->status]);
-    emit_note(s, (struct trace_note){.kind = NOTE_ENDED, .message = c->op});
+    emit_note(s, (struct trace_note){.kind = TRACED_ENDED, .message = c->op});
 }

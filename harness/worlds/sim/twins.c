@@ -45,14 +45,13 @@ static void falsify_result(struct frame *f) {
 }
 
 static void report_conflict(struct sim *s, uint8_t node, const struct sent_statement both[2]) {
-    struct history *h = s->world.caller.history;
     struct buffer text = {0};
     buffer_printf(&text, "n%u sent conflicting messages: ", node + 1u);
     for (const struct sent_statement *m = both; m < both + 2; m++)
         buffer_printf(&text, "%sthe %s sent n%u \"%s\" at %.3f s", m == both ? "" : ", and ",
                       m->from == node ? "original" : "twin", m->to + 1u, m->text, ns_to_seconds(m->time_ns));
     world_log(&s->world, node, "%s", (char *)text.data);
-    world_warn(&s->world, history_text(h, history_intern(h, (char *)text.data)));
+    world_note_printf(&s->world, NOTE_EQUIVOCATION, "%s", (char *)text.data);
     buffer_free(&text);
     s->statements->exposed |= 1u << node;
 }

@@ -98,7 +98,7 @@ static struct check_result describe_evidence(const struct rule_search *s, uint32
 }
 
 static void note_unused_input(const struct node_states *all, struct check_result *out) {
-    if (*all->ignored) result_caveat(out, "%s", all->ignored);
+    if (*all->ignored) result_note(out, NOTE_IGNORED_RULES, "%s", all->ignored);
     result_left_out(out, all->cut_lines, "lines", "the state breaks off");
     result_left_out(out, all->dropped, "reports", "harrow keeps no more in one run");
     if (out->verdict == VERDICT_INVALID) result_left_out(out, all->unread_lines, "lines", "the state is unreadable");

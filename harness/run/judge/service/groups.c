@@ -118,9 +118,10 @@ struct check_result judge_groups(const struct facts *f, const struct service_che
     struct subject all = subject_of_group(f, k, 0);
     struct check_result out = judge_subject(f, k, &all);
     if (is_of_requests && out.measured.unit && lacks_group_of(f))
-        result_caveat(&out, "all keys were judged together; " DECLARE_GROUP_OF);
+        result_note(&out, NOTE_GUESSED_SHAPE, "all keys were judged together; " DECLARE_GROUP_OF);
     else if (is_of_requests && k->kind != SERVICE_AVAILABLE && out.verdict == VERDICT_INVALID &&
              f->setup.target.has_file && !f->service.declared.count)
-        result_caveat(&out, "harrow guessed that a quorum is a majority; declare the target file's `shape`");
+        result_note(&out, NOTE_GUESSED_SHAPE,
+                    "harrow guessed that a quorum is a majority; declare the target file's `shape`");
     return out;
 }

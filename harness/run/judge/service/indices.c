@@ -35,8 +35,8 @@ static uint32_t nodes_at_zero(const struct facts *f) {
 static void report_nodes_at_zero(const struct facts *f, struct check_result *out) {
     uint32_t nodes = nodes_at_zero(f);
     if (!nodes) return;
-    result_caveat(out, "%s never reported an index above 0%s", node_names_of(nodes).text,
-                  out->verdict == VERDICT_UNKNOWN ? "; for a witness, let `status` return its own `group`" : "");
+    result_note(out, NOTE_NO_INDEX, "%s never reported an index above 0%s", node_names_of(nodes).text,
+                out->verdict == VERDICT_UNKNOWN ? "; for a witness, let `status` return its own `group`" : "");
 }
 
 /* Returns all samples, which the caller frees. If there are none, sets the result and returns NULL. */

@@ -321,7 +321,7 @@ void judge_stable_leader(const struct timeline *t, const struct service_check *k
     if (e.count.greatest > e.seen && e.count.greatest != UNBOUNDED)
         result_caveat(out, "the rise of the term allows for up to %lu", e.count.greatest);
     if (unreported) result_caveat(out, "a node was silent or had no leader when the workload ended");
-    if (lacks_terms) result_caveat(out, "no node reports a term, so only a change of the leader counts");
+    if (lacks_terms) result_note(out, NOTE_NO_TERMS, "no node reports a term, so only a change of the leader counts");
     explain_range(f, 0, f->end_ns, NULL, out);
     if (!e.leaders) service_not_exercised(out, "no node reported itself as the leader before the workload ended");
     if (k->quiet_ns && !has_quiet_time(f, k->quiet_ns))

@@ -166,8 +166,8 @@ static void report_blind_times(const struct owed *o, const struct outages *found
                       ns_to_seconds(found->seen.to_ns - found->seen.from_ns), ns_to_seconds(found->seen.from_ns),
                       not_owed, name_other_check(o, found->seen));
     if (found->gap_ns > limit_ns)
-        result_caveat(out, "the workload is so light that an outage of up to %.1f s could go unseen",
-                      ns_to_seconds(found->gap_ns));
+        result_note(out, NOTE_LIGHT_WORKLOAD, "the workload is so light that an outage of up to %.1f s could go unseen",
+                    ns_to_seconds(found->gap_ns));
 }
 
 /* Service is owed while no fault is active, or only slight faults are. With `during = true`, it is always owed. The

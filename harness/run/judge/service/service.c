@@ -201,6 +201,7 @@ void parts_add(struct parts *p, const char *name, struct check_result result) {
         snprintf(result.part, sizeof result.part, "%s", name);
     }
     bool replaces = !p->decides.name || weight(p, &result) > weight(p, &p->decides);
+    notes_extend(replaces ? &result.notes : &p->decides.notes, replaces ? &p->decides.notes : &result.notes);
     check_result_free(replaces ? &p->decides : &result);
     if (replaces) p->decides = result;
 }

@@ -38,7 +38,6 @@ void rpc_clients_close(struct node_programs *np) {
     for (uint32_t slot = 0; slot < np->cluster->config.clients; slot++) rpc_call_free(&np->clients[slot].call);
     json_decref(np->requested.committed);
     for (size_t node = 0; node < NODES_MAX; node++) json_decref(np->requested.acknowledged[node]);
-    free(np->stray_notice);
     free(np->clients);
 }
 
@@ -102,11 +101,9 @@ static void note_stray_message(struct node_programs *np, struct rpc_client *clie
                            ? "whose in_reply_to is not a msg_id of that client"
                            : "without in_reply_to";
     if (client && client->waiting) error_set(&client->outcome.reason, "timeout, after a message %s", what);
-    if (np->stray_notice) return;
     char *body = unquote_big_numbers(json_dumps(message->body, JSON_ENSURE_ASCII));
-    np->stray_notice =
-        xformat("n%u sent a client a message %s, which was ignored: %.200s", message->from + 1u, what, body);
-    world_warn(&np->cluster->world, np->stray_notice);
+    world_note_printf(&np->cluster->world, NOTE_STRAY_MESSAGE,
+                      "n%u sent a client a message %s, which was ignored: %.200s", message->from + 1u, what, body);
     free(body);
 }
 

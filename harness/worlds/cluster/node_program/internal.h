@@ -94,7 +94,6 @@ struct node_programs {
     struct router *router;
     struct rpc_client *clients;
     enum read_kind reads; /* of reads without a key, judging by the updates so far */
-    char *stray_notice;   /* about the first message that no client expected */
     struct requested requested;
     struct maelstrom_services *services;
     uint64_t printed; /* the messages of all nodes */
@@ -103,8 +102,7 @@ struct node_programs {
     struct last_watch {
         uint64_t real_ns, printed;
     } last_watch;
-    char notice[200]; /* about a node that is stuck at the end of the run */
-    uint8_t leader;   /* or NODE_NONE */
+    uint8_t leader; /* or NODE_NONE */
     double leader_term;
     bool has_had_leader;
     uint64_t role_since_ns[NODES_MAX]; /* when each node last began or ceased to be `leader` */

@@ -287,7 +287,6 @@ void mistakes_on_end(struct cluster *c) {
     for (uint8_t node = 0; node < c->config.nodes; node++) {
         if (!served) report_if_stuck(np, node, 2);
         if (c->world.activity.mistake.text || np->node[node].watch.unread_s < PATIENCE_S) continue;
-        snprintf(np->notice, sizeof np->notice, "n%u %s", node + 1u, how_it_is_stuck(&np->node[node]));
-        world_warn(&c->world, np->notice);
+        world_note_printf(&c->world, NOTE_STUCK_PROGRAM, "n%u %s", node + 1u, how_it_is_stuck(&np->node[node]));
     }
 }

@@ -75,11 +75,7 @@ static int check_listed(struct node_programs *np, const struct rpc_client *clien
                          json_integer_value(highest));
     json_int_t acknowledged = json_integer_at(np->requested.acknowledged[client->asked], key);
     if (json_integer_value(offset) >= acknowledged || !is_final(np, client)) return 0;
-    world_warn(&np->cluster->world,
-               offset ? "a node listed a lower offset than a commit that it had acknowledged; the protocol allows "
-                        "that, but consumers then process messages again"
-                      : "a node listed no offset for a key whose commit it had acknowledged; the protocol allows that, "
-                        "but consumers then process messages again");
+    world_note(&np->cluster->world, offset ? NOTE_LOWER_OFFSET : NOTE_NO_OFFSET);
     return 0;
 }
 

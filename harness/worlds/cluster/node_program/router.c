@@ -163,7 +163,7 @@ static const char *give_to_node(struct node_programs *np, const struct message *
                     !service_exists(message->src);
     if (!p->open || starting) return "down";
     if (pipes_write(np, message->to, bytes_of(message->line.data, message->line.size))) return NULL;
-    world_warn(&np->cluster->world, "a node did not read its standard input, so messages to it were lost");
+    world_note(&np->cluster->world, NOTE_FULL_INPUT);
     return "its input is full";
 }
 

@@ -76,8 +76,8 @@ static void print_message(struct cluster *c, const struct message *message, bool
 
 static void emit_note(struct cluster *c, struct trace_note n) {
     n.time_ns = world_now_ns(&c->world);
-    if (n.kind == NOTE_STEP && is_node(c, n.node)) node_programs_of(c)->node[n.node].input_ns = n.time_ns;
-    world_note(&c->world, &n);
+    if (n.kind == TRACED_STEP && is_node(c, n.node)) node_programs_of(c)->node[n.node].input_ns = n.time_ns;
+    world_trace_note(&c->world, &n);
 }
 
 /* `n` has the kind and the endpoints. */
@@ -98,7 +98,7 @@ static void emit_message_note(struct cluster *c, const struct message *message, 
                : UINT32_MAX;
     emit_note(c, n);
     /* The graph knows which operation the answer is for, and ignores this note for a late one. */
-    if (is_answer && n.kind == NOTE_STEP) emit_note(c, (struct trace_note){.kind = NOTE_ENDED, .message = n.op});
+    if (is_answer && n.kind == TRACED_STEP) emit_note(c, (struct trace_note){.kind = TRACED_ENDED, .message = n.op});
     free(text);
 }
 
@@ -112,9 +112,9 @@ void trace_sent(struct node_programs *np, const struct message *message, const s
     }
     if (!c->world.caller.observers.note) return;
     if (is_node(c, from) && world_now_ns(&c->world) - np->node[from].input_ns > REACTION_NS)
-        emit_note(c, (struct trace_note){.kind = NOTE_STEP, .node = from, .text = "acts on its own"});
+        emit_note(c, (struct trace_note){.kind = TRACED_STEP, .node = from, .text = "acts on its own"});
     emit_message_note(c, message,
-                      (struct trace_note){.kind = NOTE_SEND, .node = from, .peer = message->to, .fate = *fate});
+                      (struct trace_note){.kind = TRACED_SEND, .node = from, .peer = message->to, .fate = *fate});
 }
 
 void trace_arrived(struct node_programs *np, const struct message *message, const char *lost) {
@@ -126,11 +126,11 @@ void trace_arrived(struct node_programs *np, const struct message *message, cons
     if (c->world.caller.observers.note)
         emit_message_note(
             c, message,
-            (struct trace_note){.kind = lost ? NOTE_LOST : NOTE_STEP, .node = message->to, .peer = message->from});
+            (struct trace_note){.kind = lost ? TRACED_LOST : TRACED_STEP, .node = message->to, .peer = message->from});
 }
 
 void trace_process(struct node_programs *np, uint8_t node, bool starts) {
-    emit_note(np->cluster, (struct trace_note){.kind = starts ? NOTE_STEP : NOTE_DOWN,
+    emit_note(np->cluster, (struct trace_note){.kind = starts ? TRACED_STEP : TRACED_DOWN,
                                                .node = node,
                                                .step = TRACE_STEP_BOOT,
                                                .text = starts ? "starts" : "goes down"});

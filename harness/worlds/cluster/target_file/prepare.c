@@ -276,6 +276,7 @@ static int open_host(struct preparer *w, struct error *e) {
 
 static void close_host(struct preparer *w) {
     if (w->host) w->host->ops->free(w->host);
+    notes_free(&w->world.caveats.notes);
     history_free(w->world.caller.history);
     w->world.caller.history = NULL;
     w->host = NULL;
@@ -545,14 +546,12 @@ static bool halt_if_interrupted(struct cluster *c, const struct error *e) {
 
 /* A disk without files means that the first start failed, and that the run makes its own. */
 static void warn_of_cached_starts(struct cluster *c) {
-    struct history *h = c->world.caller.history;
     EACH_PLACE(node, nodes_with_cache_init(c->target)) {
         if (!folder_bytes(disk_of(c->host, (uint8_t)node))) continue;
-        char *text = xformat("%s began with the cached disk of an earlier start; to test its first start, set its "
-                             "`cache_init` to false",
-                             node_name(node).text);
-        world_warn(&c->world, history_text(h, history_intern(h, text)));
-        free(text);
+        world_note_printf(&c->world, NOTE_CACHED_DISK,
+                          "%s began with the cached disk of an earlier start; to test its first start, set its "
+                          "`cache_init` to false",
+                          node_name(node).text);
     }
 }
 

@@ -64,8 +64,7 @@ struct fault_evidence upkeep_count(const struct cluster *c, const char *name, ui
 }
 
 static void warn_of_unfinished_task(struct cluster *c) {
-    world_warn(&c->world, "a task of `upkeep` counts as a fault with an effect, but was not seen to finish; the run's "
-                          "log names it");
+    world_note(&c->world, NOTE_UNFINISHED_UPKEEP);
 }
 
 void upkeep_on_run_end(struct cluster *c) {
@@ -91,6 +90,5 @@ void upkeep_on_done(struct cluster *c, uint32_t slot, enum third_party_status st
     else
         world_log(&c->world, task.node, "%s may not be done: %s", task.name, reason);
     if (status != THIRD_PARTY_OK && (task.counted || !failed)) warn_of_unfinished_task(c);
-    if (status != THIRD_PARTY_OK && kind == ERROR_TARGET_FILE)
-        world_warn(&c->world, "a task of `upkeep` has hit a bug in the target file; the run's log has the error");
+    if (status != THIRD_PARTY_OK && kind == ERROR_TARGET_FILE) world_note(&c->world, NOTE_BROKEN_UPKEEP);
 }

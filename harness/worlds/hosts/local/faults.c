@@ -112,9 +112,7 @@ int local_link_fault(struct host *h, struct active_fault *f, bool begins, struct
 int local_set_power(struct host *h, uint8_t node, bool on, struct error *e) {
     struct local *l = local_of(h);
     uint32_t *rule = &l->node[node].silence_rule, links[ENDPOINTS_MAX] = {0};
-    if (on && *rule && !network_forget_connections(&l->network, node))
-        world_warn(l->world,
-                   "this Linux cannot destroy sockets, so a node closed its old connections after a power loss");
+    if (on && *rule && !network_forget_connections(&l->network, node)) world_note(l->world, NOTE_NO_SOCKET_DESTROY);
     if (on && *rule) switch_rule_remove(h->net_switch, *rule);
     if (on) *rule = 0;
     if (on || *rule) return 0;

@@ -378,7 +378,7 @@ static void find_capabilities(struct local *l) {
 }
 
 static void warn_of_no_namespaces(struct local *l) {
-    static char text[768]; /* the world keeps only a pointer */
+    char text[768];
     const char *separator = ": ";
     strcpy(text, "this machine allows no namespaces; `harrow doctor` names the fix. The nodes were not confined: they "
                  "shared the machine's files and network, and faults reached only their process groups. The run was in "
@@ -388,7 +388,7 @@ static void warn_of_no_namespaces(struct local *l) {
         string_append(text, sizeof text, "%s%s", separator, row->name);
         separator = "; ";
     }
-    world_warn(l->world, text);
+    world_note_printf(l->world, NOTE_NO_NAMESPACES, "%s", text);
 }
 
 static int make_confinements(struct local *l, struct error *e) {

@@ -220,7 +220,7 @@ void files_on_notice(struct peer *p, const struct link_message *m) {
     if (h->stray_data[0]) return;
     snprintf(h->stray_data, sizeof h->stray_data, "%.*s", (int)m->data.size, m->data.data);
     make_printable(h->stray_data);
-    world_warn(h->user.world, h->stray_data);
+    world_note_printf(h->user.world, NOTE_STRAY_DATA, "%s", h->stray_data);
 }
 
 /* process.run and process.start run on the controller, beside the clients, where a node's folder does not exist. */

@@ -177,7 +177,7 @@ static void note_exit_before_kill(const struct remote_node *n, int status) {
     world_log(w, n->id, "had %s %d just before harrow killed it",
               WIFEXITED(status) ? "exited by itself with status" : "died of signal",
               WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
-    world_warn(w, "a node exited while a kill was on its way to its host; no check has judged that exit");
+    world_note(w, NOTE_UNJUDGED_EXIT);
 }
 
 static void on_program_exit(struct remote_node *n, const struct link_message *m) {

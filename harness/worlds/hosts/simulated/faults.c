@@ -197,8 +197,7 @@ static void apply_preemption(struct simulated *s, uint8_t node, struct preempt_c
     if (c.hold_max_ns && !c.calls_only && !s->tried_debug_registers) {
         s->tried_debug_registers = true;
         s->lacks_debug_registers = !kernel_has_debug_registers();
-        if (s->lacks_debug_registers)
-            world_warn(s->world, "this machine has no debug registers, so process.preempt worked at system calls only");
+        if (s->lacks_debug_registers) world_note(s->world, NOTE_NO_DEBUG_REGISTERS);
     }
     c.calls_only |= s->lacks_debug_registers;
     kernel_preempt(s->kernel, node, c);

@@ -302,8 +302,8 @@ int tests_discover(struct cluster *c, struct error *e) {
     record_declarations(c);
     if (add_all(&s)) return -1;
     if (*s.ignored.text)
-        world_warn(&c->world,
-                   tests_text(c, "these files are not test commands, so they did not run: %s", s.ignored.text));
+        world_note_printf(&c->world, NOTE_NOT_TESTS, "these files are not test commands, so they did not run: %s",
+                          s.ignored.text);
     for (size_t i = 0; i < t->count; i++) test_count_moment(c, &t->list[i], 0);
 
     prng_seed(&random, c->seed, TESTS_STREAM);

@@ -47,9 +47,7 @@ static void append_to_log(struct cluster *c, const struct test_slot *slot, const
     bool is_full = tests_of(c)->logged_bytes >= LOG_BYTES_MAX;
     struct output o = read_output(path, !is_full ? TEST_OUTPUT_BYTES_MAX : test_passed(x) ? 0 : LAST_LINES_BYTES);
     tests_of(c)->logged_bytes += o.size;
-    if (o.left_out_bytes)
-        world_warn(&c->world, is_full ? TESTS_LOG_FILE " reached 32 MiB, and then got only the last lines of failures"
-                                      : "a test command printed more than 1 MiB, and harrow kept only the end");
+    if (o.left_out_bytes) world_note(&c->world, is_full ? NOTE_TESTS_LOG_FULL : NOTE_TEST_OUTPUT_CUT);
 
     FILE *log =
         c->config.output.folder ? fopen(tests_text(c, "%s/" TESTS_LOG_FILE, c->config.output.folder), "ae") : NULL;
@@ -174,8 +172,7 @@ static void read_printed_failures(struct reading *r, const struct output *o) {
     const struct test_execution *x = &r->slot->execution;
     if (!r->slot->command->field->reports || has_report || x->phase == TESTS_BEFORE || x->end != TEST_EXITED) return;
 
-    world_warn(&r->c->world, "a test command failed, but harrow read no failure from the files that `reports` names; "
-                             "it used the command's other output instead");
+    world_note(&r->c->world, NOTE_UNREAD_REPORT);
     if (!failed->count)
         give_up_on(r, r->slot->command->field->reports, "the command wrote no such file with a failure");
 }
@@ -213,7 +210,7 @@ static void find_failures(struct cluster *c, const struct test_slot *slot, const
     }
     bool has_failed = !has_passed && !was_killed;
     if (*r.unreadable.text && has_passed)
-        world_warn(&c->world, tests_text(c, "a test command passed, but %s", r.unreadable.text));
+        world_note_printf(&c->world, NOTE_UNREADABLE_REPORT, "a test command passed, but %s", r.unreadable.text);
     else if (*r.unreadable.text && has_failed)
         add_failure(c, "", r.unreadable.text, TEST_REPORT_UNREADABLE);
     else if (has_failed && c->world.activity.tests.failures_count == before)

@@ -158,15 +158,14 @@ static bool accept_result(struct cluster *c, const struct test_execution *x) {
 
 /* The command's remaining nodes are down. Whether they may be is for the check `recovers` to say. */
 static enum tests_progress skip_nodes(struct cluster *c) {
-    static const char skipped[] = "the last test commands did not run on a node that was down";
     struct test_sequence *s = &tests_of(c)->sequence;
     if (s->passed_nodes) {
-        world_warn(&c->world, skipped);
+        world_note(&c->world, NOTE_TESTS_SKIPPED_NODE);
         go_to_next_command(s);
         return TESTS_CONTINUE;
     }
-    world_warn(&c->world, tests_text(c, "the test command %s could not start, because its service was down",
-                                     s->list[s->done]->name));
+    world_note_printf(&c->world, NOTE_TEST_NOT_STARTED,
+                      "the test command %s could not start, because its service was down", s->list[s->done]->name);
     return TESTS_GAVE_UP;
 }
 
@@ -220,7 +219,7 @@ static int await_setup_signal(struct cluster *c, struct error *e) {
                    "to false in `tests`%s%s",
                    ns_to_seconds(limit_ns), *first.text ? ". The first error of any node was on " : "", first.text);
     if (tests_of(c)->requires_signal) return error_set(e, "%s", text);
-    world_warn(&c->world, text);
+    world_note_printf(&c->world, NOTE_NO_SETUP_SIGNAL, "%s", text);
     return 0;
 }
 
@@ -253,8 +252,7 @@ int tests_begin(struct cluster *c, struct error *e) {
     t->drivers.kinds = TEST_DRIVERS;
     t->anytime.kinds = 1u << TEST_ANYTIME;
     if (tests_discover(c, e) || (t->expects_signal && await_setup_signal(c, e)) || run_first_commands(c, e)) return -1;
-    if (!t->count)
-        world_warn(&c->world, "harrow found no test commands, so it sent no requests and cannot notice lost data");
+    if (!t->count) world_note(&c->world, NOTE_NO_TESTS);
     if (!c->world.activity.tests.failed_before) cluster_set_timer(c, host_now_ns(c), TIMER_TESTS, 0);
     return 0;
 }
