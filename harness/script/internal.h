@@ -175,7 +175,6 @@ struct script {
     const char *short_name; /* the file name in Lua's messages, which shorten long names */
     char raised_file[256];  /* the file that the latest error names, which need not be the one that is running */
     struct bytes text;      /* valid only while loading */
-    struct bytes source;    /* a copy of it in the arena */
     struct arena arena;     /* holds the strings of the scenario */
     uint64_t seed;
     struct prng *random;              /* the stream that random numbers currently come from */

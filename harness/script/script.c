@@ -132,7 +132,6 @@ bool script_run_file(lua_State *L) {
     struct error e;
     lua_State *co = lua_newthread(L);
     struct script *s = script_of(L);
-    if (s->text.size) s->source = bytes_of(arena_copy(&s->arena, s->text.data, s->text.size), s->text.size);
     compile_cached(L, s->text);
     lua_xmove(L, co, 1);
     if (s->load.finds_lines) lua_lines_watch(co, is_users_code);

@@ -43,20 +43,22 @@ done
 
 pause='c:during(process.pause(1), 1)'
 try "$pause sleep(30) c:kill(1)"
-expect_run "a nemesis that did not finish is named" 0 's.lua: a nemesis was still waiting at line 2'
+expect_run "a kind of fault that never began is named" 0 's.lua: the run ended before .* kind of fault: kill'
 for command in hunt test; do
     run $command s.lua --seeds 101..125 --json
-    expect_says "$command names it, too" "$(jq -r '.warnings[]' out.txt)" 'still waiting at line 2'
+    expect_says "$command names it, too" "$(jq -r '.notes[] | "\(.runs) \(.text)"' out.txt)" '^25 .*kind of fault: kill'
 done
+try "$pause sleep(30) $pause"
+expect_run "so is the rest of a list" 0 's.lua: a nemesis was still waiting at line 2'
 try 'for _, f in ipairs { process.kill(1), process.pause(1), network.loss {}, disk.stall(1) } do c:during(f, 2) end'
-expect_run "so is a loop over different faults" 0 's.lua: a nemesis was still waiting at line 2'
-is_fine "a repetition gets no warning" "for _ = 1, 50 do $pause end"
-expect_run "but the check of the faults says where it was" 0 'nemesis 1 was still waiting at line 2'
-try "while true do $pause sleep(30) c:kill(1) end"
-expect_status "an endless loop is valid" 0
-expect_none "and it is not waiting" "$(grep 'still waiting' out.txt || true)"
-try "while true do $pause if not c:leader() then sleep(1) else sleep(30) break end end c:kill(1)"
-expect_run "but a loop that can end is" 0 's.lua: a nemesis was still waiting at line 2'
+expect_run "and a loop over different faults" 0 's.lua: the run ended before .* kind of fault: disk stall'
+is_fine "a repetition gets no note" "for _ = 1, 50 do $pause end"
+is_fine "nor does a nemesis that has nothing left to do" "$pause sleep(30)"
+for loop in 'while true do BODY end' 'repeat BODY until false' '::again:: BODY goto again'; do
+    try "${loop/BODY/$pause sleep(30) c:kill(1)}"
+    expect_run "$loop: the first round was cut" 0 'kind of fault: kill'
+    is_fine "$loop: every kind began" "${loop/BODY/$pause sleep(30)}"
+done
 is_fine "a nemesis that has returned gets no warning" "$pause"
 expect_none "and it is not waiting" "$(grep 'still waiting' out.txt || true)"
 

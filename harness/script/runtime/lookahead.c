@@ -6,7 +6,8 @@
  *     function(c) c:during(process.kill(1), 9) end
  *     function(c) c:during(process.kill(1), 9) expect("n1 is back", c:status(1).up) end
  *
- * The second run must not be valid. The same holds for a function that has yet to start its first fault. So harrow lets
+ * The second run must not be valid. The same holds for a function that has yet to start its first fault, and a run gets
+ * a note if it has ended before some kind of fault began. So harrow lets
  * the waiting functions go on against a mock cluster, on which nothing takes time and no fault has an effect. They
  * write to a log of their own, and the Lua state is restored afterwards, since checks in Lua may share their variables.
  *
@@ -16,12 +17,15 @@
 
 #define ROUNDS 1000u            /* ends the endless nemeses */
 #define ROUNDS_ON_TIME 100u     /* after these, each wait takes a second longer, which ends loops that poll the time */
+#define ROUNDS_FOR_KINDS 100u   /* if only the further kinds of fault are in question */
 #define INSTRUCTIONS 2000000    /* for all rounds together */
 #define ENTRIES_PER_ROUND 1000u /* by which the indices grow */
 
 struct lookahead {
     struct world world; /* must be first */
     struct script *script;
+    struct outlook *found;
+    bool is_unfinished;                  /* some nemesis was, when the run ended */
     struct node_status first[NODES_MAX]; /* what the real nodes said last */
     uint64_t now_ns;
     uint32_t round, faults, down;
@@ -65,6 +69,8 @@ static struct node_status node_status(const struct world *w, uint8_t node) {
 static int begin_fault(struct script_cluster *c, struct fault_request request, uint32_t *fault, struct error *e) {
     struct lookahead *a = (struct lookahead *)c->world;
     if (request.spec.kind == FAULT_KILL || request.spec.kind == FAULT_POWER) a->down = request.spec.nodes;
+    const struct nemesis *n = a->script->nemeses.running;
+    if (n && n->listed < NEMESES_MAX) a->found->starts_faults[n->listed] = true;
     *fault = a->faults++;
     return 0;
 }
@@ -90,12 +96,19 @@ static bool can_learn(const struct script *s) {
     return false;
 }
 
+static bool has_unfinished_nemesis(const struct script *s) {
+    for (const struct nemesis *n = s->nemeses.slots; n < s->nemeses.slots + s->nemeses.count; n++)
+        if (nemesis_is_unfinished(s, n)) return true;
+    return false;
+}
+
 static void resume(struct lookahead *a, struct nemesis *n) {
     struct script *s = a->script;
     bool repeated = n->repeats;
     script_enter(s, &n->prng);
     lua_sethook(n->co, lua_gethook(s->L), LUA_MASKCOUNT, INSTRUCTIONS_PER_HOOK);
     script_wake(s, SCRIPT_TAG | (uint64_t)(n - s->nemeses.slots), &(struct error){""});
+    a->found->returns[n->listed] |= n->co_ref == LUA_NOREF;
     n->repeats |= repeated; /* only the run can show that a loop is over; here, a new place may be a branch of it */
 
     while (a->callers_count < s->log.all.expectations_count) {
@@ -111,7 +124,8 @@ static void run_rounds(struct lookahead *a) {
     uint64_t start_ns = a->now_ns;
     int64_t budget = INSTRUCTIONS;
     s->limits.shipped = false; /* on this cluster, any loop may be endless */
-    for (; a->round < ROUNDS && budget > 0 && can_learn(s); a->round++) {
+    for (; a->round < ROUNDS && budget > 0; a->round++) {
+        if (!can_learn(s) && !(a->is_unfinished && a->round < ROUNDS_FOR_KINDS)) break;
         for (struct nemesis *n = s->nemeses.slots; n < s->nemeses.slots + s->nemeses.count && budget > 0; n++) {
             if (!runs_own_code(s, n)) continue;
             a->now_ns = (n->wake_ns > start_ns ? n->wake_ns : start_ns) + (a->round < ROUNDS_ON_TIME ? 0 : NS_PER_S);
@@ -134,14 +148,18 @@ static int add_spares(lua_State *L) {
     return 0;
 }
 
-static void run_on_mock_cluster(struct script *s) {
+static void run_on_mock_cluster(struct script *s, struct outlook *found) {
     static const struct membership_ops changeable = {0};
     static const struct world_ops ops = {.now_ns = now_ns,
                                          .wake_at = wake_at,
                                          .wake_at_moment = wake_at_moment,
                                          .leader = leader,
                                          .node_status = node_status};
-    struct lookahead a = {{.ops = &ops, .membership = &changeable}, s, .now_ns = world_now_ns(s->world)};
+    struct lookahead a = {{.ops = &ops, .membership = &changeable},
+                          s,
+                          found,
+                          has_unfinished_nemesis(s),
+                          .now_ns = world_now_ns(s->world)};
     struct script_cluster cluster = {&a.world,         history_new(),       .skips_changes = true, .begin = begin_fault,
                                      .end = end_fault, .transfer = transfer};
     a.world.activity.twins = s->world->activity.twins;
@@ -162,8 +180,9 @@ static void run_on_mock_cluster(struct script *s) {
     free(a.callers);
 }
 
-void lookahead_run(struct script *s) {
-    if (!can_learn(s)) return;
+struct outlook lookahead_run(struct script *s) {
+    struct outlook found = {0};
+    if (!can_learn(s) && !has_unfinished_nemesis(s)) return found;
     struct script *saved = xmalloc(sizeof *saved);
     struct buffer heap = allocator_copy(s);
     struct nemesis_record nemeses[NEMESES_MAX];
@@ -172,7 +191,7 @@ void lookahead_run(struct script *s) {
     s->log = (struct script_log){.all.nemeses = nemeses, .declared = saved->log.declared, .waits = saved->log.waits};
     saved->log.waits = (struct map64){0};
 
-    run_on_mock_cluster(s);
+    run_on_mock_cluster(s, &found);
 
     struct script_log ahead = s->log;
     saved->arena = s->arena;
@@ -183,5 +202,7 @@ void lookahead_run(struct script *s) {
     for (size_t i = 0; i < ahead.all.expectations_count; i++)
         nemesis_log_line(s, ahead.all.expectations[i].place)->nemesis_returns =
             ahead.all.expectations[i].nemesis_returns;
+    found.kinds = json_incref(ahead.kinds);
     nemesis_log_free(&ahead);
+    return found;
 }

@@ -202,35 +202,57 @@ void nemesis_log_failure(struct script *s, struct failed_expectation failure) {
     free(line);
 }
 
-/* Records where a nemesis was waiting, and warns that it may have had more to test. A loop that repeats its faults gets
- * no warning, because every run ends in the middle of it. Nor does a nemesis that has only watched. */
-static void note_unfinished(struct script *s, const struct nemesis *n) {
+/* A loop that repeats its faults is finished enough, because every run ends in the middle of it. */
+bool nemesis_is_unfinished(const struct script *s, const struct nemesis *n) {
+    return n->co_ref != LUA_NOREF && n->listed < s->scenario.nemeses && n->is_own && !n->repeats_faults;
+}
+
+static void record_wait(struct script *s, const struct nemesis *n) {
     struct nemesis_record *record = &s->log.all.nemeses[n->listed];
     if (n->moment.name) record->awaits = n->moment.name;
-    if (!n->is_own || record->waits_at) return;
-    if (s->built_in && n->repeats_faults) return; /* the loops of shipped scenarios are meant to be endless */
+    if (!nemesis_is_unfinished(s, n) || record->waits_at) return;
     struct script_place at = script_place(s, n->co);
-    if (!at.line || (!at.required && source_loops_forever(s->source, (uint32_t)at.line))) return;
-
     struct error text;
     error_set(&text, "line %d%s%s", at.line, at.required ? " of " : "", at.required ? at.file : "");
-    record->waits_at = script_keep(s, text.text);
-    if (!record->has_faults || n->repeats || n->repeats_faults) return;
-    if (s->world->ops->violation && s->world->ops->violation(s->world, &(const char *){NULL}))
-        return; /* it ended the run */
-    notes_printf(&s->nemeses.notes, NOTE_UNFINISHED_NEMESIS,
-                 "%s: a nemesis was still waiting at %s; if it had more to do, let the run last longer", s->short_name,
-                 record->waits_at);
+    if (at.line) record->waits_at = script_keep(s, text.text);
+}
+
+/* Says what the end of the run has kept a nemesis from: further kinds of fault, or the rest of a finite list. */
+static void note_unfinished(struct script *s, const struct outlook *ahead) {
+    struct buffer kinds = {0};
+    const char *name;
+    json_t *used;
+    json_object_foreach(ahead->kinds, name, used) {
+        if (!json_is_true(used) || json_is_true(json_object_get(s->log.kinds, name))) continue;
+        buffer_printf(&kinds, "%s%s", kinds.size ? ", " : "", name);
+        if (!s->log.kinds) s->log.kinds = json_object();
+        json_object_set_new(s->log.kinds, name, json_false());
+    }
+
+    if (kinds.size)
+        notes_printf(&s->nemeses.notes, NOTE_UNFINISHED_NEMESIS,
+                     "%s: the run ended before a nemesis began this kind of fault: %s; let the run last longer",
+                     s->short_name, (char *)kinds.data);
+    for (uint32_t i = 0; i < s->scenario.nemeses && !kinds.size; i++)
+        if (ahead->starts_faults[i] && ahead->returns[i] && s->log.all.nemeses[i].waits_at)
+            notes_printf(&s->nemeses.notes, NOTE_UNFINISHED_NEMESIS,
+                         "%s: a nemesis was still waiting at %s, and had more faults to start; let the run last longer",
+                         s->short_name, s->log.all.nemeses[i].waits_at);
+    buffer_free(&kinds);
 }
 
 const struct nemesis_log *script_nemesis_log(struct script *s) {
     if (!s->nemeses.stopped || s->log.complete) return &s->log.all;
     s->log.complete = true;
-    list_unused(s);
     s->log.all.parts_waiting = (uint64_t)s->nemeses.parts_waiting;
     for (const struct nemesis *n = s->nemeses.slots; n < s->nemeses.slots + s->nemeses.count; n++)
-        if (n->co_ref != LUA_NOREF && n->listed < s->scenario.nemeses) note_unfinished(s, n);
-    lookahead_run(s);
+        if (n->co_ref != LUA_NOREF && n->listed < s->scenario.nemeses) record_wait(s, n);
+
+    struct outlook ahead = lookahead_run(s);
+    bool has_violation = s->world->ops->violation && s->world->ops->violation(s->world, &(const char *){NULL});
+    if (!has_violation) note_unfinished(s, &ahead); /* or more time would not help */
+    json_decref(ahead.kinds);
+    list_unused(s);
     return &s->log.all;
 }
 

@@ -28,7 +28,12 @@ void needs_require(lua_State *L, uint32_t needs, const char *subject);
 bool would_get_spares(const struct scenario *k);              /* if its run started again for a membership change */
 void needs_note_unknown_node(lua_State *L, lua_Integer node); /* before that error, since it may mean a spare slot */
 
-void lookahead_run(struct script *s); /* adds to the log what the stopped nemeses had left to do */
+bool nemesis_is_unfinished(const struct script *s, const struct nemesis *n);
+struct outlook {   /* what the stopped nemeses had left to do */
+    json_t *kinds; /* as in struct script_log; the caller frees it */
+    bool starts_faults[NEMESES_MAX], returns[NEMESES_MAX];
+};
+struct outlook lookahead_run(struct script *s); /* also adds their expectations to the log */
 
 /* nemesis_log.c; each records an action of the running nemesis */
 void nemesis_log_start(lua_State *L); /* for the list of nemeses on top */

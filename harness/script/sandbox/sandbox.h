@@ -72,8 +72,6 @@ int source_check(const char *name, struct bytes text, struct error *e);
 /* Whether the text has the word `expect`, other than as a key. This only saves time: without the word, a lookahead
  * would follow an endless nemesis through a thousand waits in each seed, and find nothing. */
 bool source_may_expect(struct bytes text);
-/* Whether the line is in a loop `while true do` that has no `break`, `return` or `goto`. */
-bool source_loops_forever(struct bytes text, uint32_t line);
 
 /* Pushes and returns the value as a string that contains no address. Uses __tostring. */
 const char *text_of(lua_State *L, int at);

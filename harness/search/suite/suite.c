@@ -354,8 +354,8 @@ static void set_weights(struct suite *s) {
  *| for scenarios, harrow skips hidden directories, stored runs, and Lua files that are only modules of another
  *| scenario.
  *|
- *| harrow warns if a run ends before a nemesis function has begun one of its kinds of fault. To save time, suites and
- *| hunts look for this only in the first 20 seeds of a scenario. The warning does not affect the verdict.
+ *| A run gets a [note](runs.md#notes) if it ends before a nemesis function has begun one of its kinds of fault. That
+ *| does not affect the verdict.
  *|
  *| With `--targets`, each target gets the tests that it would get with `--target`, so the list also replaces a target
  *| that a scenario pins. The tests have names such as `chaos/split.lua on raft`, and each has a `target` in the JSON.
