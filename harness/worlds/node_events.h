@@ -10,7 +10,7 @@ enum failure_subject {
     SUBJECT_OTHER,
     SUBJECT_IO,      /* a read or write failed */
     SUBJECT_MEMORY,  /* a memory fault, a race, or a sanitizer's report */
-    SUBJECT_RUNTIME, /* an error that the language detects, such as an index out of range or a division by zero */
+    SUBJECT_RUNTIME, /* a failed assertion, or an error that the language detects, such as an index out of range */
     SUBJECTS
 };
 

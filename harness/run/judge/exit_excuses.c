@@ -45,6 +45,8 @@ static bool lost_power(const struct facts *f, uint8_t node, uint64_t from_ns, ui
  *|
  *| These reports are runtime errors:
  *|
+ *| - A failed assertion: one of glibc, musl, Redis, PostgreSQL or glog; an `AssertionError`; a panic that says that an
+ *|   assertion failed; Rust's `unreachable!`; and any crash inside a function whose name has "assert".
  *| - Python: `IndexError`, `KeyError`, `TypeError`, `AttributeError`, `ZeroDivisionError`, `NameError`,
  *|   `UnboundLocalError`.
  *| - Go: a panic with `runtime error`, a failed type assertion, an assignment to a nil map.

@@ -149,6 +149,12 @@ void name_exit(const struct facts *f, const struct node_exit *x, const char *eve
     name_log_line(out, event, line);
 }
 
+/* A plain exit has no headline. A panic is both a logged failure and an exit, and gets one note. */
+static void note_excused(const struct failure_place *place, struct check_result *out) {
+    if (place->headline)
+        notes_printf(&out->notes, NOTE_EXCUSED_CRASH, "this crash was excused, but may be a bug: %s", place->cause);
+}
+
 /* Appends the exits that are not routine, with their excuses. */
 static void append_exits(const struct facts *f, struct check_result *out) {
     size_t count = 0;
@@ -198,6 +204,8 @@ struct check_result exits_check(const struct facts *f) {
                                   : check_result_new("exits", VERDICT_UNKNOWN, "%zu exit%s: ", count, plural(count));
     result_decide(&out, count_measurement(unexcused, 0, "exits without an excuse"), JUDGED(count, "exits"));
     assert(out.verdict == exit_verdict(f, worst)); /* so the result names an exit that decides */
+    for (const struct node_exit *x = f->exits.exits; x < f->exits.exits + f->exits.exits_count; x++)
+        if (exit_excuse(f, x)) note_excused(&x->place, &out);
     if (out.verdict == VERDICT_VALID) append_exits(f, &out);
     out.weakened = true; /* if it is valid, it has excused an exit that is not routine */
     detail_append(&out, "; %s at %.1f s: %s", node_name(worst->node).text, ns_to_seconds(worst->time_ns),
@@ -216,7 +224,8 @@ struct check_result exits_check(const struct facts *f) {
     if (worst->place.cause && !worst->place.stack && signal_is_crash(worst->signal) && f->setup.machine.real_time)
         buffer_printf(&text, "harrow sees the stack at a signal only in simulated time; try --world sim.\n");
     if (worst->subject == SUBJECT_RUNTIME)
-        buffer_printf(&text, "A fault excuses a runtime error only if it gave the node bad data or an I/O error.\n");
+        buffer_printf(&text, "A fault excuses a runtime error or a failed assertion only if it gave the node bad data "
+                             "or an I/O error.\n");
     if (worst->subject == SUBJECT_MEMORY && !worst->of_child)
         buffer_printf(&text, "Nothing excuses a memory fault: no program has one on purpose.\n");
     else if (f->exits.has_target_file && (worst->of_child || worst->place.headline))
@@ -288,6 +297,10 @@ static struct check_result judge_failures(const struct facts *f, const char *nam
  *| example, `panic: the clock is wrong` passes during a clock skew of 1 s, but `WARNING: DATA RACE` does not. */
 struct check_result logs_check(const struct facts *f) {
     struct check_result out = judge_failures(f, "logs", LOG_LINE_KINDS, FAILURE_WRONG_PATTERN);
+    for (size_t i = 0; out.name && i < f->exits.failures_count; i++) {
+        const struct node_failure *x = &f->exits.failures[i];
+        if (LOG_LINE_KINDS >> x->kind & 1 && failure_excuse(f, x)) note_excused(&x->place, &out);
+    }
     if (out.verdict != VERDICT_INVALID) return out;
     struct buffer text = {0};
     if (!crash_list_has_exit(f)) crash_list_print(f, &text); /* or else `exits` has the list */

@@ -1,5 +1,5 @@
 /* Names the failures that nodes log, and their exits, by the place in the program. crash_names.lua knows the reports of
- * each runtime. A name changes no verdict, unless the target file's `may_crash` matches it. */
+ * each runtime. The wording of a name changes no verdict, unless the target file's `may_crash` matches it. */
 #pragma once
 
 #include "base/base.h"
@@ -12,7 +12,7 @@ struct crash_name {        /* printable UTF-8, which lasts until the next call *
     const char *headline;  /* the place and the program's own message; "" if the log has no report */
     const char *stack;     /* a line for each of the top frames; may be "" */
     bool is_expected;      /* `may_crash` matches the cause or the headline, or a thread or task lost its connection */
-    bool is_runtime_error; /* the report is of an error such as an index out of range, which fewer faults excuse */
+    bool is_runtime_error; /* such as an index out of range or a failed assertion, which fewer faults excuse */
 };
 
 struct exit_evidence {

@@ -43,12 +43,14 @@ local function is_common(frame)
   return false
 end
 
--- Returns the frames from the program's first own one on.
+-- Returns the frames from the program's first own one on. Their `asserts` says that an assertion has called the rest.
 local function own_frames(frames)
+  local asserts = false
   for i, frame in ipairs(frames) do
     if not is_common(frame) and (frame.name or frame.file or frame.object) then
-      return table.move(frames, i, #frames, 1, {})
+      return table.move(frames, i, #frames, 1, { asserts = asserts })
     end
+    asserts = asserts or matches_any(frame.name, { "[Aa]ssert[%w_]*$" })
   end
   return frames
 end
@@ -194,7 +196,9 @@ end
 local function read_report(lines, at, readers)
   for _, read in ipairs(readers) do
     local what, message, frames = read(lines, at)
-    if what then return { what = what, message = message, frames = own_frames(frames) } end
+    if what then
+      return { what = what, message = message, frames = own_frames(frames), is_runtime_error = read == read_assertion }
+    end
   end
 end
 
@@ -227,11 +231,11 @@ local function split(text)
   return lines
 end
 
--- The errors that a language detects by itself. Those that programs often raise on purpose, such as ValueError and
--- IllegalStateException, are not among them.
+-- The errors that a language detects by itself, and failed assertions. Those that programs often raise on purpose,
+-- such as ValueError and IllegalStateException, are not among them.
 local runtime_classes = {
   "^IndexError$", "^KeyError$", "^TypeError$", "^AttributeError$", "^ZeroDivisionError$", "^NameError$", -- Python
-  "^UnboundLocalError$",
+  "^UnboundLocalError$", "^AssertionError$", -- the last is also that of Java and Node.js
   "^%a*IndexOutOfBoundsException$", "^NullPointerException$", "^ClassCastException$", "^ArithmeticException$", -- Java
   "^ArrayStoreException$", "^NegativeArraySizeException$",
   "^RangeError$", "^ReferenceError$", -- Node.js, which also has TypeError
@@ -242,6 +246,7 @@ local runtime_messages = {
   "panic: index out of bounds: ", "panic: range %a+ index %d+ out of range", "panic: slice index starts at ", -- Rust
   "panic: %a+ index %(is %d+%) should be <", "panic: byte index %d+ is ", "panic: no entry found for key",
   "Option::unwrap%(%)` on a `None` value", "panic: attempt to [%a ]+ zero$", "panic: attempt to [%a ]+ with overflow$",
+  "panic: internal error: entered unreachable code", "panic: .-[Aa]ssertion .*fail", "panic: .-[Aa]ssert:? fail",
 }
 local failed_fetches = { "TypeError: fetch failed", "TypeError: terminated" } -- network errors in Node.js
 
@@ -280,7 +285,7 @@ local function describe(report, stack)
     headline = place_of(top) .. ": " .. headline
   end
   return cause ~= "" and cause or "no message", headline, table.concat(shown, "\n"),
-    report.is_runtime_error or reports_runtime_error(report.message)
+    report.is_runtime_error or stack.asserts or reports_runtime_error(report.message)
 end
 
 -- The first lines of the reports of event loops, as in log_patterns.c. Some lines of context precede the exception.
@@ -361,11 +366,14 @@ local function name_exit(text, failure, last_line, signal, frames)
   local report = last_report(lines, 1, function(_, at)
     if not lines[at]:find("runtime error", 1, true) then return read_assertion(lines, at) end -- UBSan goes on
   end)
-  if report then return describe(report, stack) end
+  if report then
+    report.is_runtime_error = true
+    return describe(report, stack)
+  end
   if failure then
     local cause, headline, own_stack, is_runtime_error = name_failure(failure)
     if own_stack == "" then own_stack = select(3, describe({ what = "", frames = stack })) end
-    return cause, headline, own_stack, is_runtime_error
+    return cause, headline, own_stack, is_runtime_error or stack.asserts
   end
   -- An exception ends a program with a status, so a signal after it has another reason.
   local last_words = signal and final_exception(lines, last_line) and signal or last_line

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# A wrong clock, a kill or SIGTERM excuses a deliberate exit, but no runtime error of any language. An exception that an
-# event loop swallows is a crash, too.
+# A wrong clock, a kill or SIGTERM excuses a deliberate exit, but no runtime error or failed assertion of any
+# language. An exception that an event loop swallows is a crash, too.
 # Tier: ci
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
@@ -42,6 +42,14 @@ logs|invalid|:|${rust}called \`Option::unwrap()\` on a \`None\` value
 exits|valid|exit 101|${rust}the clock went back
 exits|invalid|exit 1|TypeError: Cannot read properties of null (reading 'term')$node
 exits|valid|exit 1|TypeError: fetch failed$node
+exits|invalid|kill -ABRT \$\$|store: log.c:41: append: Assertion \`term == 2' failed.
+exits|invalid|exit 1|${python}AssertionError: two leaders
+exits|invalid|exit 1|${java}AssertionError\n\tat A.f(A.java:1)
+exits|invalid|exit 1|${java}IllegalStateException: gap\n\tat a.Checks.assertTrue(Checks.java:1)\n\tat a.A.f(A.java:1)
+exits|invalid|exit 101|${rust}assertion \`left == right\` failed
+exits|invalid|exit 101|${rust}internal error: entered unreachable code
+exits|invalid|exit 2|panic: assertion failed: two leaders
+exits|invalid|exit 1|AssertionError [ERR_ASSERTION]: two leaders$node
 exits|invalid|kill -FPE \$\$|
 END
 
