@@ -5,15 +5,17 @@
  * function of the scenario reveals it only by asking for such a fault. harrow then abandons the attempt, and starts
  * again with what was missing. The result is the same as if the scenario had the field.
  *
- * A node that never became ready under early faults may be unable to start at all, which is no bug of the system.
- * So harrow starts the cluster once more, without faults. If that fails, too, the failed start replaces the run.
+ * A node that crashed during the start, or never became ready under early faults, may be unable to start at all. That
+ * is an error of the set-up, and no bug of the system. So harrow starts the cluster once more without faults, and after
+ * a crash also with other seeds. If it never starts, the failed start replaces the run.
  *
  * A third-party system that served no operation may be set up wrongly, or the faults may have wedged it before its
  * first answer. In simulated time, harrow finds out by running the seed without faults. What is served there is owed
  * after the faults, too, so a last attempt probes it. */
-#include "base/lua/text.h"
 #include "harness/run/command.h"
 #include "harness/run/internal.h"
+
+#define OTHER_STARTS 4u /* each costs a start of the system before a wrong set-up is reported */
 
 static struct run_options without_observers(struct run_options o) {
     o.observers = (struct world_observers){.interrupts = o.observers.interrupts};
@@ -48,11 +50,27 @@ static uint32_t served_without_faults(const struct run_options *o) {
     return served;
 }
 
-static int try_plain_start(const struct run_options *o, struct run_result *out, struct error *e) {
-    struct run_result start;
+static int start_only(struct attempt a, struct run_result *out, struct error *e) {
     struct runner *r = runner_new();
-    int status = runner_attempt(r, &(struct attempt){without_observers(*o), GOAL_START}, &start, e).status;
+    int status = runner_attempt(r, &a, out, e).status;
     runner_free(r);
+    return status;
+}
+
+/* The scenario and the settings stay the same. */
+static bool starts_with_another_seed(const struct run_options *o) {
+    struct attempt a = {without_observers(*o), GOAL_START, .leaves_no_run = true};
+    for (uint64_t i = 1; i <= OTHER_STARTS && !(o->observers.interrupts && *o->observers.interrupts); i++) {
+        a.options.world_seed = hash_mix(o->seed, i) | 1;
+        if (start_only(a, &(struct run_result){0}, &(struct error){""}) == 0) return true;
+    }
+    return false;
+}
+
+static int try_plain_start(const struct run_options *o, bool has_crashed, struct run_result *out, struct error *e) {
+    if (has_crashed && starts_with_another_seed(o)) return 0;
+    struct run_result start;
+    int status = start_only((struct attempt){without_observers(*o), GOAL_START}, &start, e);
     if (status == 0) return 0;
 
     drop_result(o, out);
@@ -60,18 +78,10 @@ static int try_plain_start(const struct run_options *o, struct run_result *out, 
     return status;
 }
 
-/* Before its first membership change, a nemesis may name a vacant slot, or start a fault for which the cluster is still
- * too small. In a scenario that never changes the membership, that is an error. One run cannot show this, since another
- * seed may make a change. So it is an error only if the text has none of these words, and the run makes no change. */
-static bool names_membership_change(struct bytes text) {
-    static const char *const words[] = {"add",    "change", "replace", "resize",   "promote",
-                                        "remove", "vacant", "churn",   "operator", "members"};
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
-        if (lua_text_word(text, 0, words[i]) != NOT_FOUND) return true;
-    return false;
-}
-
-/* Changes `a` from each attempt to the next. */
+/* Changes `a` from each attempt to the next.
+ *
+ * Before its first membership change, a nemesis may name a vacant slot, or start a fault for which the cluster is still
+ * too small. harrow then guesses that spare slots are missing. If no change follows, the first error stands. */
 static int run_attempts(struct runner *r, struct attempt *a, struct run_result *out, struct error *e) {
     struct run_options *o = &a->options;
     struct error size_error = {""};
@@ -85,7 +95,7 @@ static int run_attempts(struct runner *r, struct attempt *a, struct run_result *
             assert(!(o->revealed.needs & x.unprepared.needs) && a->notes_count < RESTARTS_MAX);
             o->revealed.needs |= x.unprepared.needs;
             a->notes[a->notes_count++] = x.unprepared.note;
-            if (x.unprepared.is_guess && !names_membership_change(o->scenario_text)) size_error = *e;
+            if (x.unprepared.is_guess) size_error = *e;
         } else if (*size_error.text && !(out->asked_needs >> FAULT_MEMBERS & 1)) {
             drop_result(o, out);
             error_set(e, "%s; if nodes are to join later, add `spares` to the scenario", size_error.text);
@@ -95,7 +105,7 @@ static int run_attempts(struct runner *r, struct attempt *a, struct run_result *
             drop_result(o, out);
             o->observers = without_observers(*o).observers; /* they have seen this run already, up to its probes */
         } else {
-            return x.doubts_start ? try_plain_start(o, out, e) : x.status;
+            return x.doubts_start ? try_plain_start(o, x.has_new_crash, out, e) : x.status;
         }
         if (o->journal) o->journal->count = 0;
     }

@@ -34,13 +34,15 @@ struct attempt { /* one start of the cluster; attempts.c says why a run may need
     } goal;
     struct error notes[RESTARTS_MAX]; /* why the earlier attempts were abandoned */
     size_t notes_count;
+    bool leaves_no_run; /* even if it fails */
 };
 
 struct outcome {                       /* of an attempt */
     int status;                        /* as runner_run returns */
     struct unprepared_need unprepared; /* for which it was abandoned */
     bool may_be_wedged;                /* it had faults in simulated time, and no operation was answered */
-    bool doubts_start;                 /* its faults began at once, and a node never became ready */
+    bool doubts_start;                 /* a node never became ready, after early faults or a crash */
+    bool has_new_crash;                /* and a node has crashed, for a cause that is not known */
 };
 
 struct runner *runner_new_with_maker(const struct world_maker *maker);

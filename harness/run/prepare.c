@@ -47,6 +47,7 @@ static int start_world(struct runner *r, enum goal goal, struct error *e) {
     c.seed = o->world_seed ? o->world_seed : o->seed;
     c.invariants = o->invariants;
     c.early_faults &= goal != GOAL_START;
+    c.halts_at_start_crash = goal != GOAL_START;
     c.extra_clients = cut_off_reads_wanted(r) ? c.nodes : 0;
     c.idle_clients = last_calls_reserve(r, c.clients + c.extra_clients);
     c.extra_clients += c.idle_clients;

@@ -8,6 +8,7 @@
 #include "harness/run/command.h"
 #include "harness/run/judge/judge.h"
 #include "harness/run/judge/results.h"
+#include "nemesis/process/crash.h"
 
 static void watch_run(struct runner *r) {
     early_checks_step(r);
@@ -103,6 +104,15 @@ static void name_failed_start(const struct runner *r, struct run_result *out) {
     out->known.entries = known_causes_matching(&known, name, nodes) | known_causes_matching(&known, out->cause, nodes);
 }
 
+static bool has_new_start_crash(const struct runner *r) {
+    struct run_result named = {0};
+    name_failed_start(r, &named);
+    bool has_crashed = false;
+    for (size_t i = 0; i < r->seen.exits_count; i++)
+        has_crashed |= r->seen.exits[i].place.headline || signal_is_crash(r->seen.exits[i].signal);
+    return has_crashed && !named.known.entries;
+}
+
 static bool is_silent_under_faults(const struct runner *r) {
     if (!r->target->file || world_is_real_time(r->options->world) || r->interrupted_ns) return false;
     for (uint32_t op = 0; op < r->history->count; op++)
@@ -121,6 +131,10 @@ static struct outcome judge_and_store(struct runner *r, const struct attempt *a,
     judge_run(r, out);
     struct outcome x = {.may_be_wedged = out->verdict == VERDICT_UNKNOWN && is_silent_under_faults(r),
                         .doubts_start = has_unready_node && out->verdict != VERDICT_VALID && !r->interrupted_ns};
+    x.has_new_crash = x.doubts_start && has_new_start_crash(r);
+    bool crashed_at_start = has_unready_node && r->halt == HALT_STANDSTILL;
+    out->stopped_at_violation = out->verdict == VERDICT_INVALID && (r->halt == HALT_VIOLATION || crashed_at_start ||
+                                                                    (r->stopped_ns && !out->is_over_budget));
     out->wall_seconds = (double)(monotonic_ns() - r->wall_start_ns) / 1e9;
 
     run_collect_notes(r, a, out);
@@ -168,6 +182,7 @@ struct outcome runner_attempt(struct runner *r, const struct attempt *a, struct 
     r->seen.exits_count = 0;
 
     struct outcome x = go_through_phases(r, a, out, e);
+    if (x.status && a->leaves_no_run) record_discard(r);
     if (x.status) record_failed(r, e->text);
     clean_up_run(r, x.status || out->verdict == VERDICT_INVALID);
     return x;

@@ -120,12 +120,13 @@ struct run_result {
     bool is_regression;      /* the scenario is a regression test */
     bool only_speed;         /* the run is not valid, but only by limits on speed or for too few operations */
     struct revealed_needs revealed;
-    uint32_t asked_needs;   /* the capabilities that the nemeses declared or asked for */
-    uint64_t refused_needs; /* if a refusal ended the run without a result: the capabilities that it needed */
-    bool only_untested;     /* the run is unknown, but only because its operations or faults tested too little */
-    bool failed_start;      /* the nodes or the test commands did not come up, and their logs tell why */
-    bool is_over_budget;    /* `early_stop` has cut the run, because it took too many events */
-    bool is_idle;           /* nothing exercised the application, although its target does not say `tests = false` */
+    uint32_t asked_needs;      /* the capabilities that the nemeses declared or asked for */
+    uint64_t refused_needs;    /* if a refusal ended the run without a result: the capabilities that it needed */
+    bool only_untested;        /* the run is unknown, but only because its operations or faults tested too little */
+    bool failed_start;         /* the nodes or the test commands did not come up, and their logs tell why */
+    bool stopped_at_violation; /* so its unknown checks say nothing */
+    bool is_over_budget;       /* `early_stop` has cut the run, because it took too many events */
+    bool is_idle;              /* nothing exercised the application, although its target does not say `tests = false` */
     uint64_t failover_ns; /* within which the target promises to do without any one node, if only by its shape; or 0 */
     struct known_result known;
     struct check_result *checks;

@@ -280,7 +280,7 @@ struct roster {               /* what the run has decided about the nodes; a wor
 struct world_activity {          /* what the nodes have done; the run only reads it */
     uint64_t queued_until_ns;    /* in simulated time: when the last message leaves the queue of a rate limit */
     uint32_t vacant;             /* mask of the places without a node; faults have no effect on them */
-    uint32_t never_ready;        /* with early_faults: mask of the founders that were never ready; set at the end */
+    uint32_t never_ready;        /* mask of the founders that crashed at the start, or that early_faults kept unready */
     uint32_t doubtful_jobs;      /* mask of the nodes that may be servers, and exited with 0 only after a restart */
     uint64_t events, trace_hash; /* the count and hash of the events so far; real time has no hash */
     uint64_t turns[NODES_MAX];   /* on the simulated kernel: how often a thread of the node has run */

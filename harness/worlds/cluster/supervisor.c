@@ -384,6 +384,7 @@ void node_on_exit(void *cluster, uint8_t node, uint8_t program, int status) {
     if (report.status.up) p->restarts = 0;
     ordered &= x.subject != SUBJECT_RUNTIME;
     char *summary = describe_exit(c, node, program, status, ordered, x.place.headline);
+    n->has_crashed = c->inside && (x.place.headline || signal_is_crash(x.signal));
     n->exited_with_0 = status == 0 && !x.phase.unhealthy;
     if (n->restoring && WIFEXITED(status) && WEXITSTATUS(status) == SHELL_NOT_FOUND)
         machine_fail(&c->machine, "this machine lacks a program that %s needs: %s", node_name(node).text, n->ended);
@@ -513,6 +514,11 @@ int supervisor_check_starts(struct cluster *c, struct error *e) {
     for (uint8_t node = 0; node < founders_count(c); node++) {
         const struct node *n = &c->node[node];
         if (!n->failed_to_start || c->world.ops->node_status(&c->world, node).up) continue;
+        if (n->has_crashed && c->config.halts_at_start_crash) { /* the run finds out whether other seeds start */
+            c->world.activity.never_ready |= 1u << node;
+            c->world.caveats.halted = true;
+            return 0;
+        }
         const char *advice = advice_for_exit(c, node), *folder = c->config.output.folder;
         return error_set(e, "the cluster did not start: %s %s%s%s%.200s", node_name(node).text, n->ended, advice,
                          folder ? ". The logs are in " : "", folder ? folder : "");

@@ -1,0 +1,52 @@
+#!/usr/bin/env bash
+# Hunts and suites list each excused crash, and a crash during the start is a failure if other seeds start.
+# Tier: ci
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
+
+json() { jq -r "$1" out.txt; }
+
+can "crashes of third-party programs" 'local|programs' || finish
+cat >store.lua <<'END'
+return { doc = "a test", open = function() return {} end, operations = { read = function() return ok(nil) end },
+  ready = function() return os.clock() > 0.5 end,
+  node = function(cluster) return { argv = { "sh", cluster.here .. "/node.sh" } } end }
+END
+node() { printf '%s\nexec sleep 1000\n' "$1" >node.sh; } # COMMANDS
+scenario() {                                             # FIELDS
+    echo "return { nodes = 1, time = 3, min_ops = 1, $1
+      workload = register { keys = 1, clients = 1, rate = 5, mix = { read = 1 } } }" >s.lua
+}
+panic() { printf 'echo "panic: %s"; exit 2' "$1"; }
+
+scenario 'nemesis = function(c) sleep(1) c:during(clock.skew(1), 0.2) end,'
+node "[ -e old ] || { : >old; sleep 2; $(panic 'the clock is wrong'); }"
+for command in hunt test; do
+    run $command s.lua --target ./store.lua --seeds 1..3 --out $command --json
+    note=$(json '.notes[] | select(.id == "check/excused-crash")')
+    expect_same "$command counts an excused crash" "$status $(jq -c '[.runs, .weight]' <<<"$note")" '0 [3,"limit"]'
+    expect_says "$command names it" "$note" 'excused.*the clock is wrong'
+    run show "$(jq -r .run <<<"$note")" --out $command
+    expect_said "$command stores a run with it" 0 'the clock is wrong'
+done
+
+scenario ''
+node "[ \$((\$(od -An -N1 -tu1 /dev/urandom) % 4)) != 0 ] || { $(panic 'two leaders'); }"
+run test s.lua --target ./store.lua --seeds 1..12 --json
+expect_same "a crash in some starts fails a suite" "$status $(json '.scenarios[0] | [.valid > 0, .broken] | tostring')" \
+    '1 [true,0]'
+seed=$(json '.scenarios[0].failures[0].seed')
+run run s.lua --target ./store.lua --seed "$seed"
+expect_said "and its run" 1 '^why +exits: .*two leaders' '^the run stopped at the violation'
+expect "which is the only one that is stored" [ "$("$harrow" runs --json | jq '.runs? // . | length')" = 1 ]
+run hunt s.lua --target ./store.lua --seeds 1..12 --no-shrink
+expect_said "and a hunt" 1 "^seed $seed$"
+
+sed 's/doc =/known = { old = "start: a node crashed: panic two leaders" }, doc =/' store.lua >known.lua
+run hunt s.lua --target ./known.lua --seeds 1..12 --json
+expect "a known one does not" [ "$(json '.seeds_failed == 0 and .known.old.count > 0')" = true ]
+
+node "$(panic 'no such option')"
+run run s.lua --target ./store.lua --seed 1
+expect_said "a crash in each start is an error of the set-up" 254 'the cluster did not start: .*no such option'
+finish
