@@ -187,6 +187,26 @@ static void print_main_checks(const struct cli *c, const struct run_result *r) {
     print_explanations(c, r->checks, r->checks_count, true);
 }
 
+/* If a violation has stopped the run, the unknown checks only say that it was too short. */
+static void print_run_checks(const struct cli *c, const struct run_result *r) {
+    struct run_result shown = *r;
+    shown.checks = xcalloc(r->checks_count + 1, sizeof *r->checks);
+    shown.checks_count = 0;
+    for (const struct check_result *k = r->checks; k < r->checks + r->checks_count; k++)
+        if (c->verbose || !r->stopped_at_violation || k->verdict != VERDICT_UNKNOWN)
+            shown.checks[shown.checks_count++] = *k;
+
+    size_t skipped = r->checks_count - shown.checks_count;
+    if (skipped)
+        fprintf(cli_out(c), "the run stopped at the violation, so %zu other check%s skipped\n", skipped,
+                skipped == 1 ? " was" : "s were");
+    if (cli_cuts_results(c))
+        print_main_checks(c, &shown);
+    else
+        print_checks(c, shown.checks, shown.checks_count, SHOW_ALL);
+    free(shown.checks);
+}
+
 void print_failures(FILE *out, const struct failures *f, enum op_status status, uint64_t total) {
     if (total == 0) return;
     struct buffer text = {0};
@@ -230,10 +250,7 @@ static void print_run_details(const struct cli *c, const struct run_result *r) {
     }
     if (!calm || findings_first(r->findings, FINDING_WRONG_ANSWER)) findings_print(out, r->findings);
 
-    if (cuts)
-        print_main_checks(c, r);
-    else
-        print_checks(c, r->checks, r->checks_count, SHOW_ALL);
+    print_run_checks(c, r);
     if (!r->outages) return;
 
     /* If there is no room for all lines, the first ones are kept. */

@@ -414,7 +414,8 @@ int report_html(const struct report_input *in, char *path, size_t path_size, str
     }
     json_t *data = page_json(in);
     const char *why = text_or(render_text("run.plots.save", data), NULL);
-    if (why) error_set(warning, "plots are missing from %s: %.300s", path, why);
+    bool has_data = json_array_size(json_object_get(json_object_get(data, "plots"), "blocks"));
+    if (why && has_data) error_set(warning, "plots are missing from %s: %.300s", path, why);
     put(data, "plots_missing", raw_text(why));
     put(data, "files", files_json(in->folder));
     int failed = render_file("run.page.of_run", data, path, NULL, e);
