@@ -355,7 +355,7 @@ return {
 --|   watch shares its stream with 300 watches of a key that never changes.
 --| - `terms` (default: `applied`): `applied` checks only that the commit and applied indices never decrease. `exact`
 --|   also checks the [rules](log-rules.md) for leaders, terms, votes and match indices. It needs one more request for
---|   each status, so a seed gives a different run. With `applied`, a node reports the term of its last applied entry,
+--|   each status, which changes the run of a seed. With `applied`, a node reports the term of its last applied entry,
 --|   and counts as a candidate whenever it knows no leader. Use `exact` to see which node campaigns in which term.
 --| - `bin` (default: `etcd` in `PATH`): the server. A relative path starts at your working directory.
 --| - `etcdctl` (default: `etcdctl`): the program that restores a backup. From etcd 3.6, the default is the `etcdutl`
