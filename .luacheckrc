@@ -27,7 +27,7 @@ for _, folder in ipairs { "docs", "harness", "nemesis", "scenarios", "tests" } d
 end
 files["targets/shipped"] = { read_globals = target }
 for _, folder in ipairs { "compose", "kubernetes", "translation" } do
-  files["targets/" .. folder] = { read_globals = { "json" } }
+  files["targets/" .. folder] = { read_globals = { "base64", "json" } }
 end
 files["docs/examples/pysyncobj"] = { read_globals = target }
 files["docs/examples/redisraft"] = { read_globals = target }

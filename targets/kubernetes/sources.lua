@@ -7,19 +7,6 @@ local values = core.module "targets/kubernetes/values"
 local sources = { secrets = {} } -- the values of Secrets that any container gets, as keys
 
 local MACHINE = { cpu = "2", memory = "4Gi", ["ephemeral-storage"] = "16Gi" } -- for a container without limits
-local BASE64 = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
-
-local function decode_base64(text)
-  text = text:gsub("[\r\n]", "")
-  local digits = #text % 4 == 0 and text:match("^([%w+/]*)=?=?$")
-  if not digits then return nil end
-  local bytes, bits, count = {}, 0, 0
-  for digit in digits:gmatch(".") do
-    bits, count = bits << 6 | BASE64:find(digit, 1, true) - 1, count + 6
-    if count >= 8 then bytes[#bytes + 1], count = string.char(bits >> count - 8 & 255), count - 8 end
-  end
-  return table.concat(bytes)
-end
 
 -- Returns the keys and values of a ConfigMap or a Secret. If there is none, `reference` must be optional.
 function sources.data(workload, kind, reference)
@@ -32,7 +19,7 @@ function sources.data(workload, kind, reference)
 
   local encoded = kind == "Secret" and object.data or object.binaryData or {}
   for key, text in pairs(encoded) do
-    data[key] = decode_base64(text) or values.refuse(encoded, key, "expected base64")
+    data[key] = base64.decode((text:gsub("[\r\n]", ""))) or values.refuse(encoded, key, "expected base64")
   end
   for key, text in pairs(object.stringData or kind == "ConfigMap" and object.data or {}) do data[key] = text end
   for _, text in pairs(kind == "Secret" and data or {}) do sources.secrets[text] = true end

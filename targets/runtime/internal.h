@@ -245,7 +245,6 @@ int http_module(lua_State *L);
 int redis_module(lua_State *L);
 int tcp_module(lua_State *L);
 int process_module(lua_State *L);
-int base64_open(lua_State *L);
 
 int json_encode(lua_State *L);                /* implements json.encode(value), which returns the JSON text */
 void json_mark_array(lua_State *L);           /* makes the table on top of the stack a list, even if it is empty */

@@ -78,7 +78,9 @@ void third_party_as_twin(struct third_party_cluster *c, uint8_t twin, uint8_t or
 struct address_text third_party_address(const struct third_party_cluster *c, uint32_t node); /* where it is now */
 
 struct lua_State;
-int json_open(struct lua_State *L); /* pushes the module `json` of target files */
+/* These push the modules `json` and `base64` of target files. */
+int json_open(struct lua_State *L);
+int base64_open(struct lua_State *L);
 
 struct third_party_target;
 /* Loads a copy of the text and checks the types of its fields, without calling its functions. Errors name file and

@@ -154,6 +154,7 @@ static void translate(struct translation *t) {
     assert(L);
     luaL_openlibs(L);
     luaL_requiref(L, "json", json_open, true);
+    luaL_requiref(L, "base64", base64_open, true);
     lua_pushglobaltable(L);
     order_open(L, NULL); /* so that a file always gives the same text */
 
