@@ -18,6 +18,8 @@
 #include <netinet/udp.h>
 #include <stdlib.h>
 
+#include "nemesis/switch/checksum.h"
+
 #define NAT_STREAM 0xd600u                /* of random numbers */
 #define FLOW_IDLE_NS (30 * NS_PER_S)      /* Linux forgets a flow of UDP after this time; we, a closed one of TCP too */
 #define SPARE_PORT_FIRST 61000u           /* Linux's ephemeral ports end before it */
@@ -105,30 +107,12 @@ static bool read_headers(struct ip_packet p, struct headers *h) {
     return true;
 }
 
-/* Adds 16-bit words in one's complement (RFC 1071), which works in either byte order. */
-static uint16_t add_words(uint32_t sum, const void *data, size_t size) {
-    for (size_t at = 0; at < size; at += 2) {
-        uint16_t word = 0;
-        memcpy(&word, (const uint8_t *)data + at, size - at < 2 ? 1 : 2);
-        sum += word;
-    }
-    while (sum >> 16) sum = (sum & UINT16_MAX) + (sum >> 16);
-    return (uint16_t)sum;
-}
-
-static void renew_checksum(uint8_t *data, size_t size, size_t checksum_at) {
-    memset(data + checksum_at, 0, sizeof(uint16_t));
-    uint16_t checksum = (uint16_t)~add_words(0, data, size);
-    memcpy(data + checksum_at, &checksum, sizeof checksum);
-}
-
 static void set_addresses(struct ip_packet p, const struct headers *h, uint32_t from, uint32_t to) {
     memcpy(p.data + offsetof(struct iphdr, saddr), &from, sizeof from);
     memcpy(p.data + offsetof(struct iphdr, daddr), &to, sizeof to);
-    renew_checksum(p.data, h->ip.ihl * 4u, offsetof(struct iphdr, check));
+    checksum_renew(p.data, h->ip.ihl * 4u, offsetof(struct iphdr, check), 0);
 }
 
-/* The checksum is adjusted (RFC 1624) and not computed, so a packet that a fault has damaged stays invalid. */
 static void set_tuple(struct ip_packet p, const struct headers *h, struct tuple t) {
     set_addresses(p, h, t.from, t.to);
     memcpy(h->payload, &t.from_port, sizeof(uint16_t));
@@ -136,14 +120,7 @@ static void set_tuple(struct ip_packet p, const struct headers *h, struct tuple 
 
     bool is_udp = t.protocol == IPPROTO_UDP;
     size_t at = is_udp ? offsetof(struct udphdr, check) : offsetof(struct tcphdr, check);
-    uint16_t checksum;
-    if (at + sizeof checksum > h->payload_size) return;
-    memcpy(&checksum, h->payload + at, sizeof checksum);
-    if (is_udp && !checksum) return; /* it was sent without one */
-    uint32_t without_old = (uint32_t)(uint16_t)~checksum + (uint16_t)~add_words(0, &h->tuple, sizeof t);
-    checksum = (uint16_t)~add_words(without_old, &t, sizeof t);
-    if (is_udp && !checksum) checksum = UINT16_MAX;
-    memcpy(h->payload + at, &checksum, sizeof checksum);
+    if (at + sizeof(uint16_t) <= h->payload_size) checksum_adjust(h->payload + at, is_udp, &h->tuple, &t, sizeof t);
 }
 
 static uint64_t key_of(struct tuple t) {
@@ -296,7 +273,7 @@ void nat_on_arrival(struct nat *n, struct ip_packet p) {
         if (f) set_tuple(p, &h, reversed(f->asked));
     } else if ((f = flow_of_error(n, &h, &quoted, &inner))) {
         set_tuple(quoted, &inner, f->asked);
-        renew_checksum(h.payload, h.payload_size, offsetof(struct icmphdr, checksum));
+        checksum_renew(h.payload, h.payload_size, offsetof(struct icmphdr, checksum), 0);
         set_addresses(p, &h, f->asked.to, f->asked.from);
     } else if ((f = flow_of_fragment(n, &h, &is_reply)) && is_reply) {
         set_addresses(p, &h, f->asked.to, f->asked.from);
@@ -313,7 +290,7 @@ size_t nat_refuse(struct ip_packet p) {
     uint8_t *message = p.data + sizeof h.ip;
     memmove(message + ICMP_BYTES, p.data, quoted_size);
     memcpy(message, &(struct icmphdr){ICMP_DEST_UNREACH, ICMP_PORT_UNREACH}, ICMP_BYTES);
-    renew_checksum(message, ICMP_BYTES + quoted_size, offsetof(struct icmphdr, checksum));
+    checksum_renew(message, ICMP_BYTES + quoted_size, offsetof(struct icmphdr, checksum), 0);
 
     struct iphdr ip = {.ihl = sizeof ip / 4,
                        .version = IPVERSION,
@@ -324,6 +301,6 @@ size_t nat_refuse(struct ip_packet p) {
                        .saddr = h.ip.daddr,
                        .daddr = h.ip.saddr};
     memcpy(p.data, &ip, sizeof ip);
-    renew_checksum(p.data, sizeof ip, offsetof(struct iphdr, check));
+    checksum_renew(p.data, sizeof ip, offsetof(struct iphdr, check), 0);
     return size;
 }

@@ -14,6 +14,7 @@
 #include <netinet/ip_icmp.h>
 #include <netinet/tcp.h>
 
+#include "nemesis/switch/checksum.h"
 #include "nemesis/switch/internal.h"
 
 #define IP_HEADER_BYTES 20u
@@ -66,17 +67,10 @@ bool flip_bit_fix_checksum(uint8_t *frame, size_t size, struct prng *p) {
     if (!segment_find(frame, size, &g) || !g.checksum || g.payload == g.end) return false;
     uint8_t flipped;
     size_t at = flip_random_bit(frame, g.payload, g.end, p, &flipped);
-    size_t sum = get_u16(frame + g.checksum);
-    if (g.udp && sum == 0) return true; /* sent without a checksum */
-    unsigned shift = (at - g.start) % 2 ? 0 : 8;
-    size_t old_word = (size_t)(frame[at] ^ flipped) << shift, new_word = (size_t)frame[at] << shift;
-    sum = (~sum & 0xffff) + (~old_word & 0xffff) + new_word;
-    sum = (sum & 0xffff) + (sum >> 16);
-    sum = (sum & 0xffff) + (sum >> 16);
-    sum = ~sum & 0xffff;
-    if (g.udp && sum == 0) sum = 0xffff;
-    frame[g.checksum] = (uint8_t)(sum >> 8);
-    frame[g.checksum + 1] = (uint8_t)sum;
+    uint8_t before[2] = {0}, after[2] = {0}; /* the other byte of the word cancels out */
+    before[(at - g.start) % 2] = frame[at] ^ flipped;
+    after[(at - g.start) % 2] = frame[at];
+    checksum_adjust(frame + g.checksum, g.udp, before, after, sizeof before);
     return true;
 }
 
@@ -87,13 +81,6 @@ bool flip_bit_break_checksum(uint8_t *frame, size_t size, struct prng *p) {
     uint8_t flipped;
     flip_random_bit(frame, g.payload < g.end ? g.payload : g.start, g.end, p, &flipped);
     return true;
-}
-
-/* Returns the Internet checksum (RFC 1071). */
-static uint16_t internet_checksum(const uint8_t *at, size_t size, uint32_t sum) {
-    for (size_t i = 0; i < size; i++) sum += (uint32_t)at[i] << (i % 2 ? 0 : 8);
-    while (sum >> 16) sum = (sum & 0xffff) + (sum >> 16);
-    return htons((uint16_t)~sum);
 }
 
 bool read_segment(struct bytes frame, struct segment *out) {
@@ -116,11 +103,6 @@ static void copy_pair(uint8_t *out, const uint8_t *pair, size_t size, bool swaps
     memcpy(out + (swaps ? 0 : size), pair + size, size);
 }
 
-static void put_checksum(uint8_t *out, const uint8_t *covered, size_t size, uint32_t sum) {
-    uint16_t checksum = internet_checksum(covered, size, sum);
-    memcpy(out, &checksum, sizeof checksum);
-}
-
 /* Writes the headers of Ethernet and IPv4 for a payload of this size, and returns the whole frame. */
 static struct bytes forge_headers(uint8_t *out, struct bytes seen, bool is_reply, uint8_t protocol, size_t size) {
     size_t total = IP_HEADER_BYTES + size;
@@ -130,7 +112,7 @@ static struct bytes forge_headers(uint8_t *out, struct bytes seen, bool is_reply
     copy_pair(out, seen.data, 6, is_reply);
     memcpy(out + 12, fixed, sizeof fixed);
     copy_pair(out + IP_ADDRESSES_OFFSET, seen.data + IP_ADDRESSES_OFFSET, 4, is_reply);
-    put_checksum(out + ETHERNET_HEADER_BYTES + 10, out + ETHERNET_HEADER_BYTES, IP_HEADER_BYTES, 0);
+    checksum_renew(out + ETHERNET_HEADER_BYTES, IP_HEADER_BYTES, offsetof(struct iphdr, check), 0);
     return bytes_of(out, ETHERNET_HEADER_BYTES + total);
 }
 
@@ -150,8 +132,8 @@ struct bytes forge_segment(uint8_t *out, struct bytes seen, bool is_reply, struc
     uint8_t *at = memcpy(out + FORGED_PAYLOAD_OFFSET, &tcp, sizeof tcp);
     copy_pair(at, seen.data + ETHERNET_HEADER_BYTES + ip_header_bytes(seen), 2, is_reply);
     if (forged.data.size) memcpy(at + sizeof tcp, forged.data.data, forged.data.size);
-    put_checksum(at + offsetof(struct tcphdr, th_sum), out + IP_ADDRESSES_OFFSET, 8 + size,
-                 IPPROTO_TCP + (uint32_t)size);
+    checksum_renew(out + IP_ADDRESSES_OFFSET, 8 + size, 8 + offsetof(struct tcphdr, th_sum),
+                   htons((uint16_t)(IPPROTO_TCP + size))); /* with the addresses, this makes the pseudo-header */
     return frame;
 }
 
@@ -161,7 +143,7 @@ struct bytes forge_unreachable(uint8_t *out, struct bytes seen) {
     size_t quoted = ip_header_bytes(seen) + 8;
     uint8_t *at = memcpy(out + FORGED_PAYLOAD_OFFSET, &icmp, sizeof icmp);
     memcpy(at + sizeof icmp, seen.data + ETHERNET_HEADER_BYTES, quoted);
-    put_checksum(at + offsetof(struct icmphdr, checksum), at, sizeof icmp + quoted, 0);
+    checksum_renew(at, sizeof icmp + quoted, offsetof(struct icmphdr, checksum), 0);
     return forge_headers(out, seen, true, IPPROTO_ICMP, sizeof icmp + quoted);
 }
 
