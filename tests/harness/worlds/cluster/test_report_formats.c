@@ -112,6 +112,13 @@ static void junit_may_have_another_encoding(void **state) {
                  "[ö|m]");
 }
 
+static void utf_16_loses_only_what_is_invalid(void **state) {
+    static const char raw[] = "\xfe\xff\0a\xd8\x3d\xde\x00\xde\x00\0b\xd8\x3d\0c\xd8\x3d\0";
+    char *text = report_text(bytes_of(raw, sizeof raw - 1));
+    assert_string_equal(text, "a\U0001F600bc");
+    free(text);
+}
+
 static void junit_reads_no_other_file(void **state) {
     (void)state;
     expect_junit("<!DOCTYPE a [<!ENTITY e SYSTEM 'Makefile'>]><testcase name='a'><failure>&e;</failure></testcase>",
@@ -259,6 +266,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(junit_gives_the_summary_and_not_the_trace),
         cmocka_unit_test(junit_may_have_another_encoding),
+        cmocka_unit_test(utf_16_loses_only_what_is_invalid),
         cmocka_unit_test(junit_reads_no_other_file),
         cmocka_unit_test(a_report_that_is_cut_off_is_refused),
         cmocka_unit_test(tap_gives_the_innermost_failures),

@@ -2,6 +2,8 @@
 #include "harness/worlds/cluster/target_file/test_commands/reports/internal.h"
 
 #include <ctype.h>
+#include <errno.h>
+#include <iconv.h>
 #include <stdlib.h>
 
 #define TEST_BYTES_MAX 200
@@ -25,16 +27,17 @@ bool has_utf_16_mark(struct bytes raw) {
     return raw.size >= 2 && (memcmp(raw.data, "\xff\xfe", 2) == 0 || memcmp(raw.data, "\xfe\xff", 2) == 0);
 }
 
-static void decode_utf_16(struct bytes raw, struct buffer *out) {
-    size_t high_at = raw.data[0] == 0xff;
-    for (size_t i = 2, previous = 0; i + 1 < raw.size; i += 2) {
-        uint32_t unit = (uint32_t)raw.data[i + high_at] << 8 | raw.data[i + !high_at];
-        if (unit >> 10 == 0x37 && previous >> 10 == 0x36) /* a pair of surrogates */
-            utf8_put(out, (uint32_t)(0x10000 + ((previous & 0x3ff) << 10) + (unit & 0x3ff)));
-        else if (unit >> 11 != 0x1b)
-            utf8_put(out, unit);
-        previous = unit;
-    }
+/* Skips unpaired surrogates. Returns false if this system cannot convert the text. */
+static bool decode_utf_16(struct bytes raw, struct buffer *out) {
+    iconv_t charset = iconv_open("UTF-8", raw.data[0] == 0xff ? "UTF-16LE" : "UTF-16BE");
+    if (charset == (iconv_t)-1) return false;
+    size_t left = raw.size - 2, room = 2 * raw.size;
+    buffer_reserve(out, room);
+    char *from = (char *)raw.data + 2, *to = (char *)out->data;
+    for (; iconv(charset, &from, &left, &to, &room) == (size_t)-1 && errno == EILSEQ; left -= 2) from += 2;
+    out->size = 2 * raw.size - room;
+    iconv_close(charset);
+    return true;
 }
 
 /* Returns the size of the colour code at the start of the text, or 0. XML cannot hold the escape character, so each
@@ -55,10 +58,8 @@ static size_t colour_size(const char *text) {
 char *report_text(struct bytes raw) {
     struct buffer all = {0};
     size_t mark = raw.size >= 3 && memcmp(raw.data, "\uFEFF", 3) == 0 ? 3 : 0;
-    if (has_utf_16_mark(raw))
-        decode_utf_16(raw, &all);
-    else if (raw.size)
-        buffer_append(&all, raw.data + mark, raw.size - mark);
+    bool is_decoded = has_utf_16_mark(raw) && decode_utf_16(raw, &all);
+    if (!is_decoded && raw.size) buffer_append(&all, raw.data + mark, raw.size - mark);
 
     char *text = buffer_text(&all), *to = text;
     char line_end = memchr(text, '\n', all.size) ? '\n' : '\r';
