@@ -6,6 +6,7 @@ local core = ...
 local findings = core.module "targets/translation/findings"
 local target_text = core.module "targets/translation/target_text"
 local containers = core.module "targets/kubernetes/containers"
+local literal = core.module "base/lua/literal"
 local objects = core.module "targets/kubernetes/objects"
 local routes = core.module "targets/kubernetes/routes"
 local sources = core.module "targets/kubernetes/sources"
@@ -166,7 +167,7 @@ local function add_images(workload)
       if workload.own.suite then translate_suite(workload, node, image) end
     end
   end
-  workload.fields.node = target_text.call('require("lib.pod").node', node)
+  workload.fields.node = literal.code('require("lib.pod").node', node)
 end
 
 local workloads = list_workloads()

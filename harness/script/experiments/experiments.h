@@ -6,7 +6,7 @@
  *   litmus.lua               a row for each experiment
  *   litmus_targets.lua       the pods of such an experiment
  *   selectors.lua, units.lua what both formats share; kills.lua has their ways to stop a pod
- *   source.lua               writes Lua text
+ *   source.lua               writes calls and steps as Lua text
  *   experiment.lua           joins the documents of a file into a call of steps {}, or into a whole scenario
  *
  * The YAML is a comment in the scenario's text (base/lua/bundle.h), so a stored run does not need the file. */

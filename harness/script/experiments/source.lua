@@ -1,25 +1,8 @@
 -- Writes values, calls and steps as Lua text. Whatever comes from the file is a number or a string, and is quoted.
-local source = {}
-
--- Text that is written as it is.
-local function code(text) return { code = text } end
-source.code = code
-source.nodes, source.peers = code "nodes", code "peers" -- the arguments of a step's fault
-
--- Control characters are escaped, so that no string can begin a line that harrow would read as options.
-local function quoted(text)
-  return '"' .. text:gsub('[%c"\\]', function(c) return ("\\%03d"):format(c:byte()) end) .. '"'
-end
-
-local function text_of(value)
-  if type(value) == "string" then return quoted(value) end
-  if type(value) == "number" then return ("%.14g"):format(value) end
-  if type(value) ~= "table" then return tostring(value) end
-  if value.code then return value.code end
-  local parts = {}
-  for key, item in pairs(value) do parts[#parts + 1] = (math.type(key) and "" or key .. " = ") .. text_of(item) end
-  return "{ " .. table.concat(parts, ", ") .. " }"
-end
+local core = ...
+local literal = core.import("base/lua/literal.lua")
+local code, text_of = literal.code, literal.of
+local source = { code = code, nodes = code "nodes", peers = code "peers" } -- a step's fault has the last two arguments
 
 -- A table whose keys come from the file.
 function source.map(map)
@@ -76,7 +59,7 @@ function source.step(step, indent)
   for _, child in ipairs(step) do lines[#lines + 1] = source.step(child, inner) end
   if step.notes and step.notes[1] then
     local notes = {}
-    for i, note in ipairs(step.notes) do notes[i] = inner .. "  " .. quoted(note) .. ",\n" end
+    for i, note in ipairs(step.notes) do notes[i] = inner .. "  " .. text_of(note) .. ",\n" end
     lines[#lines + 1] = "notes = {\n" .. table.concat(notes) .. inner .. "}"
   end
   return "{\n" .. inner .. table.concat(lines, ",\n" .. inner) .. ",\n" .. indent .. "}"
