@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/http_parser.h"
 #include "base/json.h"
 
 /*| @term store-http [targets/store]
@@ -29,42 +30,43 @@
 #define CHANGE_TIMEOUT_NS (30 * NS_PER_S)
 #define TIMEOUT_NS (5 * NS_PER_S)
 
-static const char *header_value(const char *line, const char *name) {
-    size_t size = strlen(name);
-    return strncasecmp(line, name, size) == 0 && line[size] == ':' ? line + size + 1 + strspn(line + size + 1, " \t")
-                                                                   : NULL;
-}
-
-static int parse_head(char *head, struct http_request *out, struct error *e) {
-    char version[16], *rest;
-    const char *line = strtok_r(head, "\r\n", &rest), *value;
-    if (!line || sscanf(line, "%15s %63s %15s", out->method, out->path, version) != 3 || *out->path != '/' ||
-        strncmp(version, "HTTP/1.", 7) != 0)
-        return error_set(e, "not an HTTP/1.1 request");
-    while ((line = strtok_r(NULL, "\r\n", &rest))) {
-        out->from_web_page |= header_value(line, "Origin") != NULL;
-        if (header_value(line, "Transfer-Encoding")) return error_set(e, "a body needs the header Content-Length");
-        if (!(value = header_value(line, "Content-Length"))) continue;
-        if (*value < '0' || *value > '9') return error_set(e, "Content-Length must be a number");
-        out->body.size = strtoull(value, NULL, 10);
-    }
+static int on_target(parser *p, const char *text, size_t size) {
+    struct http_request *r = p->data;
+    snprintf(r->path, sizeof r->path, "%.*s", (int)size, text);
     return 0;
 }
 
+static int on_header(parser *p, const char *name, size_t size) {
+    struct http_request *r = p->data;
+    r->from_web_page |= size == strlen("Origin") && strncasecmp(name, "Origin", size) == 0;
+    r->has_chunks |= size == strlen("Transfer-Encoding") && strncasecmp(name, "Transfer-Encoding", size) == 0;
+    return 0;
+}
+
+static int on_body(parser *p, const char *text, size_t size) {
+    ((struct http_request *)p->data)->body = bytes_of(text, size);
+    return 0;
+}
+
+static int on_end(parser *p) {
+    return PARSER_PAUSE(p);
+}
+
+/* Each call parses the text from its start, so the callbacks get each part of a whole request in one piece. */
 int http_request_parse(const char *text, size_t size, struct http_request *out, struct error *e) {
-    char head[HTTP_REQUEST_BYTES_MAX + 1];
-    if (size > HTTP_REQUEST_BYTES_MAX) size = HTTP_REQUEST_BYTES_MAX;
-    const char *end = memmem(text, size, "\r\n\r\n", 4);
-    size_t head_size = end ? (size_t)(end - text) + 4 : size;
-    *out = (struct http_request){0};
-    if (memchr(text, 0, head_size)) return error_set(e, "not an HTTP/1.1 request");
-    if (!end) return size == HTTP_REQUEST_BYTES_MAX ? error_set(e, "the request is too long") : 0;
-    memcpy(head, text, head_size);
-    head[head_size] = 0;
-    if (parse_head(head, out, e)) return -1;
-    if (out->body.size > HTTP_REQUEST_BYTES_MAX - head_size) return error_set(e, "the request is too long");
-    out->body.data = (const uint8_t *)text + head_size;
-    return out->body.size <= size - head_size;
+    static const parser_callbacks callbacks = {
+        .on_url = on_target, .on_header_field = on_header, .on_body = on_body, .on_message_complete = on_end};
+    parser p;
+    PARSER_START(&p, &callbacks);
+    p.data = memset(out, 0, sizeof *out);
+    (void)PARSER_READ(&p, &callbacks, text, size);
+    out->method = (uint8_t)p.method;
+
+    if (out->has_chunks) return error_set(e, "a body needs the header Content-Length");
+    if (PARSER_STATUS(&p) == HPE_PAUSED && p.http_major == 1) return 1;
+    if (PARSER_STATUS(&p) == HPE_INVALID_CONTENT_LENGTH) return error_set(e, "Content-Length must be a number");
+    if (PARSER_STATUS(&p) != HPE_OK) return error_set(e, "not an HTTP/1.1 request");
+    return size < HTTP_REQUEST_BYTES_MAX ? 0 : error_set(e, "the request is too long");
 }
 
 /* Host names are not accepted, because resolving one would block the node. */
@@ -207,7 +209,7 @@ static void follow_change(struct http_connection *c) {
 
 static void serve(struct http_connection *c, const struct http_request *r) {
     bool joins = strcmp(r->path, "/join") == 0, changes = joins || strcmp(r->path, "/leave") == 0;
-    if (strcmp(r->method, changes ? "POST" : "GET") != 0)
+    if (r->method != (changes ? HTTP_POST : HTTP_GET))
         answer_text(c, "405 Method Not Allowed", changes ? "only POST is supported" : "only GET is supported");
     else if (changes && r->from_web_page) /* Any page in a user's browser can send requests to loopback. */
         answer_text(c, "403 Forbidden", "a web page may not change the membership");

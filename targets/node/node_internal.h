@@ -241,8 +241,10 @@ enum status changes_admit(struct node *n, const struct member_change *change, bo
 /* node_http.c */
 #define HTTP_REQUEST_BYTES_MAX 8192
 struct http_request {
-    char method[16], path[64];
+    uint8_t method; /* such as HTTP_GET */
+    char path[64];
     bool from_web_page; /* it has the header Origin, which browsers send with each POST */
+    bool has_chunks;
     struct bytes body;
 };
 /* Returns 1 if `text` holds a whole request, 0 if more must come, and -1 with e set if it is invalid. */

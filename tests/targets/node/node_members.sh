@@ -103,6 +103,9 @@ check_joining() {
     expect_found "a bad body is explained" '400 .*must be JSON' "$(http 1 POST /join '{"address": "nowhere"}')"
     expect_found "GET changes nothing" '405 ' "$(http 1 GET /leave)"
     expect_found "nor does a web page" '403 ' "$(http 1 POST /leave '' 'Origin: null')"
+    expect_found "a malformed header is refused" '400 .*not an HTTP' "$(http 1 GET /health '' 'no colon')"
+    expect_found "a request for HTTP/2 keeps its body" '400 .*must be empty, or JSON' \
+        "$(http 1 POST /leave '{"node": 0}' $'Connection: Upgrade\r\nUpgrade: h2c')"
     expect_found "a body in chunks is refused" '400 .*needs the header Content-Length' \
         "$(http 1 POST /join '' 'Transfer-Encoding: chunked')"
     soon "POST /leave removes the leader" prints '200 OK|409 .*not a member' http 5 POST /leave
