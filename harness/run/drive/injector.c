@@ -16,6 +16,17 @@ struct injected_fault {
     uint32_t kept_down; /* how many nodes it keeps down that its predecessor had killed */
 };
 
+/* Why a fault is left out. The last three are not errors, because a scenario cannot know which nodes a selector such as
+ * "leader" will name, or which ones will be members. */
+enum omission {
+    OMIT_NOTHING,
+    OMIT_SKIPPED,  /* the options skip it, or the fault that it takes over from */
+    OMIT_NO_NODES, /* all of its nodes were spared */
+    OMIT_NO_TWIN_SLOT,
+    OMIT_DESTROYS_QUORUM,
+    OMIT_LOSES_DATA,
+};
+
 static bool fails_writes(const struct fault_spec *spec) {
     return spec->disk.write_error_ppm || spec->disk.sync_error_ppm || spec->disk.capacity_bytes;
 }
@@ -139,19 +150,10 @@ static int begin_change(struct injector *in, struct fault_request r, uint32_t *r
     return 0;
 }
 
-static bool is_skipped(const struct injector *in, enum fault_kind kind) {
+static bool is_skipped(const struct injector *in, const struct fault_request *r) {
     const struct fault_choice *single = &in->options->leave_out;
-    return in->options->without >> kind & 1 ||
+    return in->options->without >> r->spec.kind & 1 || (r->takes_over && in->skipped[r->predecessor]) ||
            (single->has && single->has(single->ctx, in->base.history->faults_count));
-}
-
-/* With changes of the members, a scenario cannot know which nodes it may destroy. So this is not an error. */
-static bool would_destroy_quorum(const struct script_cluster *c, const struct fault_spec *spec, const char *name) {
-    if (spec->kind != FAULT_KILL || !spec->kill.forever || !spec->nodes || !c->membership) return false;
-    if (membership_may_destroy(c->membership, spec->nodes)) return false;
-    world_no_effect(c->world, (uint8_t)__builtin_ctz(spec->nodes), name,
-                    "only a minority of the voters can be killed permanently");
-    return true;
 }
 
 /* Returns -1 unless the system survives without these nodes. `how` says what would happen to them. */
@@ -171,15 +173,6 @@ static int check_loss(const struct injector *in, uint32_t lost, const char *how,
 static int check_destruction(const struct injector *in, const struct fault_spec *spec, struct error *e) {
     if (spec->kind != FAULT_KILL || !spec->kill.forever || in->base.membership) return 0;
     return check_loss(in, in->base.world->roster.dead | spec->nodes, "killed permanently", e);
-}
-
-/* A scenario cannot know how many different nodes a selector such as "leader" will name. So this is not an error. */
-static bool lacks_twin_slot(struct world *w, const struct fault_spec *spec, const char *name) {
-    const struct twins *t = &w->activity.twins;
-    if (spec->kind != FAULT_TWIN || spec->nodes >> t->first || twins_have_room(t, spec->nodes)) return false;
-    world_no_effect(w, (uint8_t)__builtin_ctz(spec->nodes), name, note_rows[NOTE_NO_TWIN_SLOT].text);
-    world_note(w, NOTE_NO_TWIN_SLOT);
-    return true;
 }
 
 static bool deletes_data(const struct fault_spec *spec) {
@@ -204,7 +197,7 @@ static void note_lost_data(struct injector *in, uint32_t nodes) {
 
 /* An acknowledged write may be on only a quorum, so the nodes that are without their data count as lost. A node
  * has it back once it reports an index beyond all that existed when it lost it; an equal one may be an old report. */
-static bool would_lose_data(struct injector *in, const struct fault_spec *spec, const char *name) {
+static bool would_lose_data(struct injector *in, const struct fault_spec *spec) {
     struct world *w = in->base.world;
     if (!spec->nodes || !(deletes_data(spec) || (spec->kill.forever && in->lost_data))) return false;
     EACH_PLACE(node, in->lost_data) {
@@ -212,11 +205,7 @@ static bool would_lose_data(struct injector *in, const struct fault_spec *spec, 
         if (status.up && !status.recovering && status.applied_index > in->lost_until_index[node])
             in->lost_data &= ~(1u << node);
     }
-
-    struct error why;
-    if (check_loss(in, in->lost_data | w->roster.dead | spec->nodes, "wiped or truncated", &why) == 0) return false;
-    world_no_effect(w, (uint8_t)__builtin_ctz(spec->nodes), name, why.text);
-    return true;
+    return !survives_loss(in, in->lost_data | w->roster.dead | spec->nodes);
 }
 
 /* Nodes that forget their state in a crash tolerate only a minority that is down or recovering. Takes the nodes beyond
@@ -381,29 +370,63 @@ static void drop_from_opener_without_packets(struct world *w, struct fault_spec 
     world_note(w, NOTE_NO_OPENER);
 }
 
+static enum omission why_left_out(struct injector *in, const struct fault_request *r, bool spared) {
+    const struct fault_spec *spec = &r->spec;
+    const struct twins *twins = &in->base.world->activity.twins;
+    if (is_skipped(in, r)) return OMIT_SKIPPED;
+    if ((spared || r->takes_over) && !spec->nodes) return OMIT_NO_NODES;
+    if (spec->kind == FAULT_TWIN && !(spec->nodes >> twins->first) && !twins_have_room(twins, spec->nodes))
+        return OMIT_NO_TWIN_SLOT;
+    if (spec->kind == FAULT_KILL && spec->kill.forever && spec->nodes && in->base.membership &&
+        !membership_may_destroy(in->base.membership, spec->nodes))
+        return OMIT_DESTROYS_QUORUM;
+    return !r->takes_over && would_lose_data(in, spec) ? OMIT_LOSES_DATA : OMIT_NOTHING;
+}
+
+static void report_omission(struct injector *in, const struct fault_request *r, enum omission omission) {
+    struct world *w = in->base.world;
+    struct error why;
+    switch (omission) {
+    case OMIT_NO_TWIN_SLOT:
+        error_set(&why, "%s", note_rows[NOTE_NO_TWIN_SLOT].text);
+        world_note(w, NOTE_NO_TWIN_SLOT);
+        break;
+    case OMIT_DESTROYS_QUORUM: error_set(&why, "only a minority of the voters can be killed permanently"); break;
+    case OMIT_LOSES_DATA:
+        check_loss(in, in->lost_data | w->roster.dead | r->spec.nodes, "wiped or truncated", &why);
+        break;
+    default: return;
+    }
+    world_no_effect(w, (uint8_t)__builtin_ctz(r->spec.nodes), r->name, why.text);
+}
+
 static int begin_fault(struct script_cluster *c, struct fault_request r, uint32_t *record, struct error *e) {
     struct injector *in = (struct injector *)c;
     assert(!r.takes_over || r.predecessor < c->history->faults_count);
     drop_from_opener_without_packets(c->world, &r.spec);
     if (r.takes_over) r.spec.nodes &= c->scopes[r.predecessor].nodes; /* not those that were spared or skipped */
-    bool skipped = is_skipped(in, r.spec.kind) || (r.takes_over && in->skipped[r.predecessor]);
-    bool spared = !skipped && !r.takes_over && spare_majority(in, &r.spec);
-    bool left_out = skipped || ((spared || r.takes_over) && !r.spec.nodes) ||
-                    lacks_twin_slot(c->world, &r.spec, r.name) || would_destroy_quorum(c, &r.spec, r.name) ||
-                    (!r.takes_over && would_lose_data(in, &r.spec, r.name));
-    if (!left_out &&
-        (require_capabilities(c, fault_needs(&r.spec), "this fault", e) || check_destruction(in, &r.spec, e)))
-        return -1;
-    if (r.spec.kind == FAULT_MEMBERS && !left_out) return begin_change(in, r, record, e);
+    bool spared = !r.takes_over && !is_skipped(in, &r) && spare_majority(in, &r.spec);
+    enum omission omission = why_left_out(in, &r, spared);
+    report_omission(in, &r, omission);
+
     struct injected_fault fault = {0};
-    uint8_t leader = in->options->journal ? c->world->ops->leader(c->world) : NODE_NONE; /* the fault may kill it */
-    if (!left_out && !(fault.world_id = c->world->ops->fault_begin(c->world, &r.spec, e))) return -1;
+    uint8_t leader = NODE_NONE;
+    if (!omission) {
+        if (require_capabilities(c, fault_needs(&r.spec), "this fault", e) || check_destruction(in, &r.spec, e))
+            return -1;
+        if (r.spec.kind == FAULT_MEMBERS) return begin_change(in, r, record, e);
+        if (in->options->journal) leader = c->world->ops->leader(c->world); /* the fault may kill it */
+        if (!(fault.world_id = c->world->ops->fault_begin(c->world, &r.spec, e))) return -1;
+    }
+
     struct node_names hit = node_names_of(spared ? r.spec.nodes : 0);
     if (spared) r.detail = r.spec.nodes ? hit.text : "no node";
-    *record = fault.record = add_to_history(in, &r, !left_out);
-    in->skipped[*record] = skipped;
-    if (left_out) strcpy(c->history->faults[*record].parameters, FAULT_LEFT_OUT);
-    if (!left_out) track_effects(in, &r, leader, &fault);
+    *record = fault.record = add_to_history(in, &r, !omission);
+    in->skipped[*record] = omission == OMIT_SKIPPED;
+    if (omission)
+        strcpy(c->history->faults[*record].parameters, FAULT_LEFT_OUT);
+    else
+        track_effects(in, &r, leader, &fault);
     ARRAY_ROOM(in->active, in->active_count, in->active_capacity);
     in->active[in->active_count++] = fault;
     update_partition_sides(in);
