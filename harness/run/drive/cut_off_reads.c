@@ -98,29 +98,48 @@ static uint32_t nodes_to_ask(const struct runner *r) {
     return nodes;
 }
 
+static uint8_t submit_read(struct runner *r, uint32_t client, struct world_op *op) {
+    op->through = (uint8_t)(client - r->loop.clients + 1);
+    op->only = true;
+    /* A node may ignore one read and answer the next. But a client program that times out has to start again. */
+    if (!r->target->has_client_program) op->timeout_ns = r->scenario->world.try_timeout_ns;
+    return r->world->ops->submit(r->world, client, op);
+}
+
+/* A failure may have closed the connection, and a system keeps the order of reads only within a session. So a process
+ * that has read a value ends at its first failure. */
+static void end_read(struct runner *r, const struct completion *c) {
+    struct cut_off_reads *x = &r->cut_off;
+    uint32_t bit = 1u << (c->client - r->loop.clients);
+    loop_record_outcome(r, c);
+    x->open &= ~bit;
+    x->got_value |= c->status == OP_OK;
+    if (c->status == OP_INFO || (c->status == OP_FAIL && x->answered & bit)) x->in_session &= ~bit;
+    x->answered = c->status == OP_OK ? x->answered | bit : x->answered & ~bit;
+}
+
+static void start_read(struct runner *r, uint8_t node, struct gen_op read) {
+    static const struct request_owner owner = {.is_extra = true, submit_read, loop_continue, end_read};
+    struct gen_context c = loop_context(r);
+    if (read.recipe && read.recipe->ops->adopt(read.recipe, &c, &read, &r->failure))
+        loop_halt(r, HALT_SCRIPT);
+    else
+        loop_start_extra(r, &owner, node, &read);
+}
+
 void cut_off_send(struct runner *r) {
     struct cut_off_reads *x = &r->cut_off;
     uint32_t nodes = r->injector.has_cuts && (x->read || x->written) ? nodes_to_ask(r) : 0;
     x->in_session &= nodes;
     EACH_PLACE(node, nodes & ~x->open) {
         struct gen_op read = choose_read(r);
-        if (!(x->in_session >> node & 1)) x->process[node] = loop_new_process(r, node % r->loop.clients);
+        read.client = r->loop.clients + node;
+        if (!(x->in_session >> node & 1)) r->loop.process[read.client] = loop_new_process(r, node % r->loop.clients);
         x->in_session |= 1u << node;
         x->could_be_stale |= x->written && r->history->invoke_ns[x->written - 1] > x->since_ns;
         x->open |= 1u << node;
-        loop_send_extra(r, (uint8_t)node, x->process[node], read);
+        start_read(r, (uint8_t)node, read);
     }
     x->timer_set = false;
     cut_off_watch(r);
-}
-
-/* A failure may have closed the connection, and a system keeps the order of reads only within a session. So a process
- * that has read a value ends at its first failure. */
-void cut_off_ended(struct runner *r, uint8_t node, enum op_status status) {
-    struct cut_off_reads *x = &r->cut_off;
-    uint32_t bit = 1u << node;
-    x->open &= ~bit;
-    x->got_value |= status == OP_OK;
-    if (status == OP_INFO || (status == OP_FAIL && x->answered & bit)) x->in_session &= ~bit;
-    x->answered = status == OP_OK ? x->answered | bit : x->answered & ~bit;
 }

@@ -117,9 +117,20 @@ struct observed { /* what the checks need besides the history */
     } final; /* the world's state after the final reads, before the probes */
 };
 
+/* Each operation has an owner, which says how its requests are sent and what happens when they complete. An operation
+ * with a recipe has several requests. The owners are the workload with its final operations (loop.c), the reads from
+ * cut-off nodes, the last calls, the final reads through each node, and the probes. */
+struct request_owner {
+    bool is_extra; /* the history marks its operations as extra */
+    uint8_t (*submit)(struct runner *r, uint32_t client, struct world_op *op); /* returns the first node that it asks */
+    void (*on_complete)(struct runner *r, const struct completion *c);         /* of a request; see loop_continue */
+    void (*on_end)(struct runner *r, const struct completion *c);              /* of the operation */
+};
+
 struct loop_client {
-    struct generator *recipe; /* the generator that runs its operation in steps, or NULL */
-    uint32_t paused;          /* the operation that is paused between two steps */
+    const struct request_owner *owner; /* of its latest operation */
+    struct generator *recipe;          /* the generator that runs its operation in steps, or NULL */
+    uint32_t paused;                   /* the operation that is paused between two steps */
     /* When its program last started in the main phase. During the start, the client is busy and the end UINT64_MAX. */
     uint64_t starting_ns, started_ns;
 };
@@ -134,17 +145,14 @@ struct loop {
     uint32_t starting;     /* how many client programs are starting */
     uint64_t *restarts_ns; /* the periods in which all of them were: start, end, start, end, ... */
     size_t restarts_count, restarts_capacity;
-    uint32_t *last_process; /* for each client, the highest process number that was derived from its number */
-    uint8_t through;        /* the only node that operations may ask, plus one; or 0 */
-    /* With `through`: takes the outcome of an operation of the generator, and returns the outcome to record. */
-    struct completion (*review)(struct generator *g, struct completion c);
+    uint32_t *last_process;      /* for each client, the highest process number that was derived from its number */
     struct generator *generator; /* the source of new operations; NULL: none are started */
+    const struct request_owner *generator_owner; /* of these operations */
     bool generator_done, final_phase;
     uint32_t refused_operations;    /* mask: the run has ended, because the target lacks one */
     uint32_t reserved;              /* no operation starts unless more than this many clients are free */
     bool branched;                  /* options->branch_seed is in use */
     bool abandons;                  /* a recipe ends with an unknown outcome instead of taking a further step */
-    bool probing;                   /* a probe is in progress, and no other request is */
     struct completion probe;        /* how the last probe ended */
     bool issue_pending;             /* a wake-up for the current instant is pending */
     uint64_t until_ns;              /* no operation starts from this time on */
@@ -158,7 +166,6 @@ struct cut_off_reads {
     uint32_t open;       /* mask of the nodes with a read in progress */
     uint32_t in_session; /* mask of those whose process may go on */
     uint32_t answered;   /* mask of those whose process has read a value */
-    uint32_t process[NODES_MAX];
     uint64_t since_ns;   /* when the present partition began, or 0 */
     bool got_value;      /* a node has answered a read */
     bool could_be_stale; /* a read has asked for a write from during its partition */
@@ -280,15 +287,24 @@ void loop_free(struct loop *l);
 /* Runs the world until until_ns and starts the operations of `g`, which may be NULL. Returns early with HALT_DONE when
  * no operation is open and the generator is exhausted, or is NULL and `drain` is set. */
 void loop_run(struct runner *r, struct generator *g, uint64_t until_ns, bool drain);
+/* Runs `g` to its end, and gives its operations to an owner other than the workload. */
+void loop_run_for(struct runner *r, struct generator *g, const struct request_owner *owner);
 /* Runs one request without recording it, and leaves its completion in r->loop.probe. Every client must be idle. */
 void loop_probe(struct runner *r, struct world_op op);
 /* Removes the unsent requests that became due while no client program ran, since the system has no part in that. */
 void loop_excuse_restarts(struct runner *r);
 uint32_t loop_new_process(struct runner *r, uint32_t client); /* returns a number that no operation has yet */
-/* Sends an extra read to a node, with the extra client of that node. */
-void loop_send_extra(struct runner *r, uint8_t node, uint32_t process, struct gen_op read);
-/* Starts a last call on one of its clients. The last two arguments are those of generator_ops.last_call. */
-void loop_send_last_call(struct runner *r, uint32_t client, uint8_t node, uint32_t model, bool reads);
+bool loop_halt(struct runner *r, enum halt why);              /* unless it has halted already; returns false */
+struct gen_context loop_context(const struct runner *r);
+/* Decides whether the operation needs its recipe. Halts the run and returns false if the target cannot execute it. */
+bool loop_fit_to_target(struct runner *r, struct gen_op *g);
+/* Records an operation for this node, and starts it on g->client. That is one of the extra clients, which follow those
+ * of the workload: one for each node while it is cut off, and then those for last calls. */
+void loop_start_extra(struct runner *r, const struct request_owner *owner, uint8_t node, const struct gen_op *g);
+void loop_continue(struct runner *r, const struct completion *c); /* takes the recipe's next step, or calls on_end */
+/* These are for on_end. The second also frees a client of the workload, and informs the generator. */
+void loop_record_outcome(struct runner *r, const struct completion *c);
+void loop_end_operation(struct runner *r, const struct completion *c);
 /* Lets each open operation finish only its current step, and waits for that until the given time at most. */
 void loop_abandon_operations(struct runner *r, uint64_t until_ns);
 /* Whether a final read of this key must stay with the node of its client: each node program has its own copy of a set
@@ -314,7 +330,6 @@ void cut_off_watch(struct runner *r);               /* call it whenever a fault 
 /* An operation of the load has succeeded, or a step of its recipe, which may be NULL. */
 void cut_off_observe(struct runner *r, uint32_t op, struct generator *recipe);
 void cut_off_send(struct runner *r);
-void cut_off_ended(struct runner *r, uint8_t node, enum op_status status);
 
 void sample_nodes(struct runner *r);
 void busiest_watch_leader(struct runner *r);

@@ -81,29 +81,30 @@ static struct open_call *call_of(const struct runner *r, uint32_t client) {
     return call;
 }
 
-void last_calls_submit(struct runner *r, uint32_t client, struct world_op op) {
+static uint8_t submit_call(struct runner *r, uint32_t client, struct world_op *op) {
     const struct world_config *w = &r->scenario->world;
     struct last_calls *c = &r->calls;
     struct open_call *call = call_of(r, client);
     uint8_t node = (uint8_t)((client - c->first_client) % w->nodes);
-    op.through = node + 1;
-    op.only = true;
-    op.timeout_ns = call->timeout_ns;
-    r->world->ops->submit(r->world, client, &op);
+    op->through = node + 1;
+    op->only = true;
+    op->timeout_ns = call->timeout_ns;
+    r->world->ops->submit(r->world, client, op);
 
     ARRAY_ROOM(c->log, c->count, c->capacity);
     call->request = c->count++;
     c->log[call->request] = (struct request){now_ns(r),
                                              UINT64_MAX,
-                                             op.op,
-                                             (uint8_t)class_of_request(r, &op),
+                                             op->op,
+                                             (uint8_t)class_of_request(r, op),
                                              node,
                                              NODE_NONE,
                                              .endpoint = regions_client_endpoint(&w->regions, w->nodes, client),
-                                             .group = group_of_request(r, &op)};
+                                             .group = group_of_request(r, op)};
+    return node;
 }
 
-void last_calls_on_answer(struct runner *r, const struct completion *done) {
+static void complete_request(struct runner *r, const struct completion *done) {
     struct request *q = &r->calls.log[call_of(r, done->client)->request];
     q->ended_ns = now_ns(r);
     q->last_node = done->has_route ? done->last_node : done->node;
@@ -111,14 +112,35 @@ void last_calls_on_answer(struct runner *r, const struct completion *done) {
     q->ok = done->status == OP_OK;
     q->served = request_was_served(done);
     if (q->served) last_calls_on_served(r, q);
+    loop_continue(r, done);
 }
 
 /* A call may have used a key of another group. Repeating it would not help, and would count against `recovers`. */
-void last_calls_on_ended(struct runner *r, const struct completion *done) {
+static void end_call(struct runner *r, const struct completion *done) {
     struct open_call *call = call_of(r, done->client);
+    loop_record_outcome(r, done);
     if (done->status == OP_OK) end_wait(call->awaited, now_ns(r));
     call->awaited = NULL;
     r->calls.open_count--;
+}
+
+/* The last two arguments are those of generator_ops.last_call. */
+static void start_call(struct runner *r, uint32_t client, uint8_t node, uint32_t model, bool reads) {
+    static const struct request_owner owner = {.is_extra = true, submit_call, complete_request, end_call};
+    struct generator *g = r->scenario->last_calls;
+    struct gen_context c = loop_context(r);
+    struct gen_op call;
+    r->loop.process[client] = loop_new_process(r, node % r->loop.clients);
+    int failed = g->ops->last_call(g, &c, model, reads, &call, &r->failure);
+    call.client = client;
+    if (r->calls.is_making_up && r->history->f[model] == OP_CAS && call.f == OP_WRITE) { /* a mismatch is enough here */
+        call.f = OP_CAS;
+        call.argument = r->history->argument[model];
+    }
+    if (failed || (g->ops->adopt && g->ops->adopt(g, &c, &call, &r->failure)))
+        loop_halt(r, HALT_SCRIPT);
+    else if (loop_fit_to_target(r, &call))
+        loop_start_extra(r, &owner, node, &call);
 }
 
 /* A call follows no redirect, and a leader with a fault may still serve. So the unhealthy nodes get one, too. */
@@ -135,7 +157,7 @@ static void send_round(struct runner *r, struct watched *a, uint8_t class, uint6
         c->open[slot] = (struct open_call){a, MIN(limit_ns, w->op_timeout_ns)};
         c->open_count++;
         a->is_open = true;
-        loop_send_last_call(r, c->first_client + slot, (uint8_t)node, a->model - 1, class == REQUEST_READ);
+        start_call(r, c->first_client + slot, (uint8_t)node, a->model - 1, class == REQUEST_READ);
     }
 }
 

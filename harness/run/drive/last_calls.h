@@ -67,16 +67,10 @@ uint32_t last_calls_reserve(struct runner *r, uint32_t first_client);
 void last_calls_begin(struct runner *r);
 void last_calls_free(struct last_calls *c);
 
-static inline bool is_last_call(const struct last_calls *c, uint32_t client) {
-    return client >= c->first_client && client < c->first_client + c->clients;
-}
-
 /* These two take the workload's requests. */
 void last_calls_on_sent(struct runner *r, const struct request *q, enum request_class class);
 void last_calls_on_served(struct runner *r, const struct request *q);
-void last_calls_submit(struct runner *r, uint32_t client, struct world_op op); /* sends a request of a call */
-void last_calls_on_answer(struct runner *r, const struct completion *c);       /* that request has ended */
-void last_calls_on_ended(struct runner *r, const struct completion *c);        /* the whole call has ended */
+
 void last_calls_step(struct runner *r);
 
 /* After the main phase: returns whether a wait of `available` is still open, and sends its calls from now on. Raises

@@ -25,15 +25,14 @@ bool runner_stopped(const struct runner *r) {
     return r->halt != HALT_NONE && r->halt != HALT_DONE;
 }
 
-/* Stops the loop, unless it has stopped already. Returns false. */
-static bool halt_loop(struct runner *r, enum halt why) {
+bool loop_halt(struct runner *r, enum halt why) {
     if (r->halt != HALT_NONE) return false;
     r->halt = why;
     world_stop(r->world);
     return false;
 }
 
-static struct gen_context make_gen_context(const struct runner *r) {
+struct gen_context loop_context(const struct runner *r) {
     return (struct gen_context){
         .now_ns = now_ns(r),
         .clients = r->loop.clients,
@@ -48,7 +47,7 @@ static struct gen_context make_gen_context(const struct runner *r) {
 
 static bool notify_generator(struct runner *r, uint32_t op, uint32_t client) {
     const struct history *h = r->history;
-    struct gen_context c = make_gen_context(r);
+    struct gen_context c = loop_context(r);
     struct gen_event ev = {
         .client = client,
         .process = h->process[op],
@@ -58,7 +57,7 @@ static bool notify_generator(struct runner *r, uint32_t op, uint32_t client) {
         .value = h->status[op] == OP_OK ? h->result[op] : h->argument[op],
     };
     if (!r->loop.generator || !r->loop.generator->ops->update) return true;
-    if (r->loop.generator->ops->update(r->loop.generator, &c, &ev, &r->failure)) return halt_loop(r, HALT_SCRIPT);
+    if (r->loop.generator->ops->update(r->loop.generator, &c, &ev, &r->failure)) return loop_halt(r, HALT_SCRIPT);
     return true;
 }
 
@@ -96,31 +95,10 @@ bool is_for_one_node(const struct runner *r, uint32_t key) {
     return r->target->maelstrom_workloads && key == NO_STRING;
 }
 
-/* After the workload's clients comes one for each node, which reads from that node while it is cut off. Those
- * for last calls follow. */
-static bool is_extra_client(const struct runner *r, uint32_t client) {
-    return client >= r->loop.clients;
-}
-
 static void submit_op(struct runner *r, uint32_t client, uint32_t op, uint16_t f, uint32_t key, struct value argument) {
-    struct world_op w = {op, f, key, argument, .through = r->loop.through};
-    if (is_last_call(&r->calls, client)) {
-        last_calls_submit(r, client, w);
-        return;
-    }
-    if (is_extra_client(r, client)) {
-        w.through = (uint8_t)(client - r->loop.clients + 1);
-        /* A node may ignore one read and answer the next. But a client program that times out has to start again. */
-        if (!r->target->has_client_program) w.timeout_ns = r->scenario->world.try_timeout_ns;
-    }
-    w.only = w.through != 0;
-    w.anywhere = !w.only && r->loop.final_phase && !is_for_one_node(r, key);
-    uint8_t node = r->world->ops->submit(r->world, client, &w);
-    if (!w.only) requests_sent(r, client, &w, node);
+    uint8_t node = r->loop.client[client].owner->submit(r, client, &(struct world_op){op, f, key, argument});
     if (r->history->node[op] == NODE_NONE) r->history->node[op] = node;
 }
-
-static void end_operation(struct runner *r, const struct completion *c);
 
 static void trace_invocation(const struct runner *r, uint32_t op) {
     const struct history *h = r->history;
@@ -135,11 +113,6 @@ static void trace_invocation(const struct runner *r, uint32_t op) {
     buffer_free(&line);
 }
 
-static void note_invocation(struct runner *r, uint32_t op, bool is_extra) {
-    r->history->extra[op] = is_extra;
-    if (world_is_traced(r->world)) trace_invocation(r, op);
-}
-
 static void stop_at_operation(const struct runner *r, uint32_t op, bool ends) {
     const struct stops *stops = r->options->observers.stops;
     if (stops && stops->on_operation) stops->on_operation(stops->ctx, op, ends);
@@ -148,12 +121,12 @@ static void stop_at_operation(const struct runner *r, uint32_t op, bool ends) {
 /* Starts the next step of a recipe, or ends its operation. `step` is the completion of the previous step, or NULL.
  * Returns false if the script failed. */
 static bool recipe_step(struct runner *r, uint32_t client, uint32_t op, const struct completion *step) {
-    struct gen_context c = make_gen_context(r);
+    struct gen_context c = loop_context(r);
     struct gen_answer answer = {0};
     if (step) answer = (struct gen_answer){step->status, step->result, step->error, (uint8_t)step->error_kind};
     struct gen_step next = {.kind = STEP_END};
     struct generator *g = r->loop.client[client].recipe;
-    if (g->ops->step(g, &c, client, step ? &answer : NULL, &next, &r->failure)) return halt_loop(r, HALT_SCRIPT);
+    if (g->ops->step(g, &c, client, step ? &answer : NULL, &next, &r->failure)) return loop_halt(r, HALT_SCRIPT);
     if (r->loop.abandons && next.kind != STEP_END)
         next = (struct gen_step){STEP_END, .answer = {OP_INFO, .error = history_intern(r->history, "abandoned")}};
     if (next.kind == STEP_TRANSACTION) submit_op(r, client, op, OP_TXN, NO_STRING, next.argument);
@@ -169,8 +142,9 @@ static bool recipe_step(struct runner *r, uint32_t client, uint32_t op, const st
     const char *reason = history_text(h, a->error);
     enum error_kind kind =
         passed_on ? step->error_kind : history_error_kind(h, h->f[op], h->argument[op], a->status, reason);
-    end_operation(r, &(struct completion){op, client, a->status, a->result, a->error, .error_kind = kind,
-                                          .refused = passed_on && step->refused});
+    struct completion outcome = {
+        op, client, a->status, a->result, a->error, .error_kind = kind, .refused = passed_on && step->refused};
+    r->loop.client[client].owner->on_end(r, &outcome);
     return true;
 }
 
@@ -187,13 +161,12 @@ static uint64_t latency_start_ns(const struct runner *r, const struct gen_op *g,
                                    : due_ns + c->started_ns - (due_ns > c->starting_ns ? due_ns : c->starting_ns);
 }
 
-/* Decides whether the operation needs its recipe, and halts the run if the target cannot execute it. */
-static bool fit_to_target(struct runner *r, struct gen_op *g) {
+bool loop_fit_to_target(struct runner *r, struct gen_op *g) {
     if (g->recipe && target_implements(r, g->f)) g->recipe = NULL;
     uint16_t f = g->recipe ? OP_TXN : g->f;
     if (check_function(r, f, &r->failure) == 0) return true;
     if (f < OP_CUSTOM) r->loop.refused_operations = 1u << f; /* any other name may be misspelt */
-    return halt_loop(r, HALT_SCRIPT);
+    return loop_halt(r, HALT_SCRIPT);
 }
 
 static uint16_t recorded_function(uint16_t f) {
@@ -201,7 +174,10 @@ static uint16_t recorded_function(uint16_t f) {
 }
 
 /* Returns false if the script failed. */
-static bool start_operation(struct runner *r, uint32_t op, const struct gen_op *g) {
+static bool start_operation(struct runner *r, const struct request_owner *owner, uint32_t op, const struct gen_op *g) {
+    r->history->extra[op] = owner->is_extra;
+    if (world_is_traced(r->world)) trace_invocation(r, op);
+    r->loop.client[g->client].owner = owner;
     r->loop.client[g->client].recipe = g->recipe;
     if (!g->recipe) submit_op(r, g->client, op, g->f, g->key, g->argument);
     stop_at_operation(r, op, false);
@@ -210,60 +186,29 @@ static bool start_operation(struct runner *r, uint32_t op, const struct gen_op *
 
 /* Takes the next operation from the generator, records it and starts it. */
 static bool issue_op(struct runner *r) {
-    struct gen_context c = make_gen_context(r);
+    struct gen_context c = loop_context(r);
     struct gen_op g = {.key = NO_STRING, .intended_ns = c.now_ns};
-    if (r->loop.generator->ops->take(r->loop.generator, &c, &g, &r->failure)) return halt_loop(r, HALT_SCRIPT);
+    if (r->loop.generator->ops->take(r->loop.generator, &c, &g, &r->failure)) return loop_halt(r, HALT_SCRIPT);
     if (g.client >= r->loop.clients || r->loop.busy[g.client]) {
         error_set(&r->failure, "%s: the workload assigned an operation to client %u, which %s",
                   r->options->scenario_name, g.client + 1, g.client < r->loop.clients ? "is busy" : "does not exist");
-        return halt_loop(r, HALT_BROKEN);
+        return loop_halt(r, HALT_BROKEN);
     }
-    if (!fit_to_target(r, &g)) return false;
+    if (!loop_fit_to_target(r, &g)) return false;
     uint64_t intended_ns = latency_start_ns(r, &g, c.now_ns);
     uint32_t op = history_invoke(r->history, c.now_ns, intended_ns, r->loop.process[g.client], NODE_NONE,
                                  recorded_function(g.f), g.key, g.argument);
     r->history->final_phase[op] = r->loop.final_phase;
     if (!r->loop.final_phase) r->history->loops |= g.scheduled ? LOOP_OPEN : LOOP_CLOSED;
-    note_invocation(r, op, r->loop.through);
     r->loop.busy[g.client] = 1;
     r->loop.clients_free--;
-    return start_operation(r, op, &g);
+    return start_operation(r, r->loop.generator_owner, op, &g);
 }
 
-void loop_send_extra(struct runner *r, uint8_t node, uint32_t process, struct gen_op read) {
-    struct gen_context c = make_gen_context(r);
-    read.client = r->loop.clients + node;
-    r->loop.process[read.client] = process;
-    if (read.recipe && read.recipe->ops->adopt(read.recipe, &c, &read, &r->failure)) {
-        halt_loop(r, HALT_SCRIPT);
-        return;
-    }
-
-    uint32_t op = history_invoke(r->history, c.now_ns, c.now_ns, process, node, read.f, read.key, read.argument);
-    note_invocation(r, op, true);
-    start_operation(r, op, &read);
-}
-
-void loop_send_last_call(struct runner *r, uint32_t client, uint8_t node, uint32_t model, bool reads) {
-    struct generator *g = r->scenario->last_calls;
-    struct gen_context c = make_gen_context(r);
-    struct gen_op call;
-    r->loop.process[client] = loop_new_process(r, node % r->loop.clients);
-    int failed = g->ops->last_call(g, &c, model, reads, &call, &r->failure);
-    call.client = client;
-    if (r->calls.is_making_up && r->history->f[model] == OP_CAS && call.f == OP_WRITE) { /* a mismatch is enough here */
-        call.f = OP_CAS;
-        call.argument = r->history->argument[model];
-    }
-    if (failed || (g->ops->adopt && g->ops->adopt(g, &c, &call, &r->failure)) || !fit_to_target(r, &call)) {
-        halt_loop(r, HALT_SCRIPT);
-        return;
-    }
-
-    uint32_t op = history_invoke(r->history, c.now_ns, c.now_ns, r->loop.process[client], node,
-                                 recorded_function(call.f), call.key, call.argument);
-    note_invocation(r, op, true);
-    start_operation(r, op, &call);
+void loop_start_extra(struct runner *r, const struct request_owner *owner, uint8_t node, const struct gen_op *g) {
+    uint32_t op = history_invoke(r->history, now_ns(r), now_ns(r), r->loop.process[g->client], node,
+                                 recorded_function(g->f), g->key, g->argument);
+    start_operation(r, owner, op, g);
 }
 
 uint32_t loop_new_process(struct runner *r, uint32_t client) {
@@ -277,7 +222,7 @@ static void set_timer(struct runner *r, uint64_t due_ns) {
 }
 
 static void finish_if_idle(struct runner *r) {
-    if (r->loop.generator_done && r->loop.clients_free == r->loop.clients) halt_loop(r, HALT_DONE);
+    if (r->loop.generator_done && r->loop.clients_free == r->loop.clients) loop_halt(r, HALT_DONE);
 }
 
 static bool detect_endless_loop(struct runner *r);
@@ -287,7 +232,7 @@ static void issue_due_operations(struct runner *r) {
     if (now_ns(r) >= r->loop.until_ns) return;
     while (r->loop.generator && !r->loop.generator_done && r->halt == HALT_NONE &&
            r->loop.clients_free > r->loop.reserved) {
-        struct gen_context c = make_gen_context(r);
+        struct gen_context c = loop_context(r);
         uint64_t due_ns = c.now_ns;
         switch (r->loop.generator->ops->peek(r->loop.generator, &c, &due_ns, &r->failure)) {
         case GEN_READY:
@@ -302,7 +247,7 @@ static void issue_due_operations(struct runner *r) {
             r->loop.generator_done = true;
             finish_if_idle(r);
             return;
-        case GEN_FAILED: halt_loop(r, HALT_SCRIPT); return;
+        case GEN_FAILED: loop_halt(r, HALT_SCRIPT); return;
         }
     }
 }
@@ -313,22 +258,15 @@ static void schedule_issue(struct runner *r) {
     r->world->ops->wake_at(r->world, now_ns(r), TAG_ISSUE_NOW);
 }
 
-static void record_outcome(struct runner *r, struct completion c) {
-    history_complete(r->history, c.op, now_ns(r), c.status, c.result, c.error);
-    r->history->error_kind[c.op] = (uint8_t)c.error_kind;
-    stop_at_operation(r, c.op, true);
+void loop_record_outcome(struct runner *r, const struct completion *c) {
+    history_complete(r->history, c->op, now_ns(r), c->status, c->result, c->error);
+    r->history->error_kind[c->op] = (uint8_t)c->error_kind;
+    stop_at_operation(r, c->op, true);
 }
 
-static void end_operation(struct runner *r, const struct completion *c) {
-    if (is_extra_client(r, c->client)) {
-        record_outcome(r, *c);
-        if (is_last_call(&r->calls, c->client))
-            last_calls_on_ended(r, c);
-        else
-            cut_off_ended(r, (uint8_t)(c->client - r->loop.clients), c->status);
-        return;
-    }
-    record_outcome(r, r->loop.through ? r->loop.review(r->loop.generator, *c) : *c);
+void loop_end_operation(struct runner *r, const struct completion *c) {
+    assert(r->loop.busy[c->client]);
+    loop_record_outcome(r, c);
     r->loop.busy[c->client] = 0;
     r->loop.clients_free++;
     /* After an unknown outcome, the client continues as a new process. */
@@ -338,35 +276,35 @@ static void end_operation(struct runner *r, const struct completion *c) {
     finish_if_idle(r);
 }
 
-static void record_nodes(struct runner *r, const struct completion *c) {
+void loop_continue(struct runner *r, const struct completion *c) {
+    assert(c->op < r->history->count && r->history->process[c->op] == r->loop.process[c->client]);
     r->history->node[c->op] = c->has_route ? c->last_node : c->node;
-    if (!c->has_route || r->history->extra[c->op]) return;
-    struct request *request = &r->seen.requests.log[r->seen.requests.open[c->client].index];
-    request->first_node = c->first_node;
-    request->last_node = c->last_node;
+    if (r->loop.client[c->client].recipe)
+        recipe_step(r, c->client, c->op, c);
+    else
+        r->loop.client[c->client].owner->on_end(r, c);
 }
 
 static void on_complete(void *ctx, const struct completion *c) {
     struct runner *r = ctx;
-    bool extra = is_extra_client(r, c->client);
-    assert(extra || r->loop.busy[c->client]);
-    if (extra && is_last_call(&r->calls, c->client)) last_calls_on_answer(r, c);
-    if (r->loop.probing && !extra) {
-        r->loop.probe = *c;
-        r->loop.busy[c->client] = 0;
-        r->loop.clients_free++;
-        finish_if_idle(r);
-        return;
-    }
-    assert(c->op < r->history->count && r->history->process[c->op] == r->loop.process[c->client]);
-    if (!r->loop.through && !extra) requests_ended(r, c);
-    record_nodes(r, c);
-    if (c->status == OP_OK && !r->main_end_ns && !extra) cut_off_observe(r, c->op, r->loop.client[c->client].recipe);
-    if (r->loop.client[c->client].recipe)
-        recipe_step(r, c->client, c->op, c);
-    else
-        end_operation(r, c);
+    r->loop.client[c->client].owner->on_complete(r, c);
 }
+
+static uint8_t submit_for_workload(struct runner *r, uint32_t client, struct world_op *op) {
+    op->anywhere = r->loop.final_phase && !is_for_one_node(r, op->key);
+    uint8_t node = r->world->ops->submit(r->world, client, op);
+    requests_sent(r, client, op, node);
+    return node;
+}
+
+static void complete_for_workload(struct runner *r, const struct completion *c) {
+    requests_ended(r, c);
+    if (c->status == OP_OK && !r->main_end_ns) cut_off_observe(r, c->op, r->loop.client[c->client].recipe);
+    loop_continue(r, c);
+}
+
+static const struct request_owner workload_owner = {
+    .submit = submit_for_workload, .on_complete = complete_for_workload, .on_end = loop_end_operation};
 
 static void mark_if_all_start(struct runner *r) {
     struct loop *l = &r->loop;
@@ -398,7 +336,7 @@ static bool end_client_start(struct runner *r, uint32_t client) {
 /* In the main phase, a client gets no operation while its program starts. The later phases measure no latency. */
 static void on_client_start(void *ctx, uint32_t client, bool begins) {
     struct runner *r = ctx;
-    if (is_extra_client(r, client)) return; /* an extra read waits for the program */
+    if (client >= r->loop.clients) return; /* the request of an extra client waits for the program */
     if (begins && r->loop.generator && !r->loop.final_phase && !r->loop.busy[client]) {
         r->loop.client[client] = (struct loop_client){.starting_ns = now_ns(r), .started_ns = UINT64_MAX};
         r->loop.busy[client] = 1;
@@ -425,7 +363,7 @@ static bool detect_endless_loop(struct runner *r) {
     if (r->loop.stuck_count <= WAKES_PER_WINDOW_MAX) return false;
     error_set(&r->failure, "%s: time does not advance after %.3f s, because an endless loop never waits; let it sleep",
               r->options->scenario_name, (double)now / 1e9);
-    halt_loop(r, HALT_SCRIPT);
+    loop_halt(r, HALT_SCRIPT);
     return true;
 }
 
@@ -439,8 +377,8 @@ static void on_wake(void *ctx, uint64_t tag) {
         return;
     }
     if (tag & SCRIPT_TAG) {
-        if (script_wake(r->script, tag, &r->failure)) halt_loop(r, HALT_SCRIPT);
-        if (r->injector.base.is_over && !r->main_end_ns && r->halt == HALT_NONE) halt_loop(r, HALT_DONE);
+        if (script_wake(r->script, tag, &r->failure)) loop_halt(r, HALT_SCRIPT);
+        if (r->injector.base.is_over && !r->main_end_ns && r->halt == HALT_NONE) loop_halt(r, HALT_DONE);
         cut_off_watch(r);
         return;
     }
@@ -496,6 +434,7 @@ void loop_reset(struct runner *r, uint32_t clients) {
                             .process = xcalloc(clients + NODES_MAX, sizeof *r->loop.process),
                             .last_process = xcalloc(clients, sizeof *r->loop.last_process),
                             .client = xcalloc(clients + NODES_MAX, sizeof *r->loop.client),
+                            .generator_owner = &workload_owner,
                             .timer_ns = UINT64_MAX,
                             .stuck_ns = UINT64_MAX,
                             .wall_tick_ns = r->wall_start_ns};
@@ -621,7 +560,7 @@ static void run_slice(struct runner *r, uint64_t until_ns) {
 }
 
 static void stop_generator(struct runner *r, struct generator *g) {
-    struct gen_context c = make_gen_context(r);
+    struct gen_context c = loop_context(r);
     if (c.now_ns > r->loop.until_ns) c.now_ns = r->loop.until_ns;
     if (r->halt == HALT_SCRIPT || r->halt == HALT_BROKEN || !g->ops->stop) return;
     if (g->ops->stop(g, &c, &r->failure)) r->halt = HALT_SCRIPT;
@@ -650,16 +589,30 @@ void loop_run(struct runner *r, struct generator *g, uint64_t until_ns, bool dra
     for (uint32_t client = 0; g && client < r->loop.clients; client++) end_client_start(r, client);
 }
 
+void loop_run_for(struct runner *r, struct generator *g, const struct request_owner *owner) {
+    r->loop.generator_owner = owner;
+    loop_run(r, g, UINT64_MAX, true);
+    r->loop.generator_owner = &workload_owner;
+}
+
 void loop_abandon_operations(struct runner *r, uint64_t until_ns) {
     r->loop.abandons = true;
     loop_run(r, NULL, until_ns, true);
     r->loop.abandons = false;
 }
 
+static void complete_probe(struct runner *r, const struct completion *c) {
+    r->loop.probe = *c;
+    r->loop.busy[c->client] = 0;
+    r->loop.clients_free++;
+    finish_if_idle(r);
+}
+
 void loop_probe(struct runner *r, struct world_op op) {
+    static const struct request_owner owner = {.on_complete = complete_probe};
     assert(r->loop.clients_free == r->loop.clients);
     op.op = r->history->count;
-    r->loop.probing = true;
+    r->loop.client[0].owner = &owner;
     r->loop.busy[0] = 1;
     r->loop.clients_free--;
     r->world->ops->submit(r->world, 0, &op);

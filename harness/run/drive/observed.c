@@ -167,6 +167,9 @@ void requests_ended(struct runner *r, const struct completion *c) {
     logged->served = request_was_served(c);
     logged->class = (uint8_t)save_examples(r, &q->open[c->client].op, c);
     if (r->calls.is_watching && logged->served) last_calls_on_served(r, logged);
+    if (!c->has_route) return; /* it comes last, since the served keys need the node that harrow has chosen */
+    logged->first_node = c->first_node;
+    logged->last_node = c->last_node;
 }
 
 /* An answer stands for the node until the next one is overdue, not for as long as a question hangs. */

@@ -57,9 +57,15 @@ static uint32_t usable_clients(const struct runner *r) {
     return r->loop.clients < FINAL_CLIENTS_MAX ? r->loop.clients : FINAL_CLIENTS_MAX;
 }
 
-static struct completion review_read(struct generator *g, struct completion c) {
-    struct node_reads *n = (struct node_reads *)g;
-    struct runner *r = n->runner;
+static uint8_t submit_read(struct runner *r, uint32_t client, struct world_op *op) {
+    op->through = (uint8_t)(((struct node_reads *)r->loop.generator)->node + 1);
+    op->only = true;
+    return r->world->ops->submit(r->world, client, op);
+}
+
+static void end_read(struct runner *r, const struct completion *done) {
+    struct node_reads *n = (struct node_reads *)r->loop.generator;
+    struct completion c = *done;
     struct history *h = r->history;
     uint32_t original = n->original[c.client];
     if (c.status == OP_OK && replicas_may_lag(r) && now_ns(r) < n->patience_ns &&
@@ -80,7 +86,7 @@ static struct completion review_read(struct generator *g, struct completion c) {
         n->last_failure = c.op;
         list_add(&n->failed, original);
     }
-    return c;
+    loop_end_operation(r, &c);
 }
 
 /* Lists the final reads that another node has answered. Above the limit, it takes those with a value first, and
@@ -102,12 +108,13 @@ static uint32_t choose_reads(const struct history *h, const struct read_list *al
 /* Leaves in n->reads those that have failed or were not sent. Each client is a new process, since no system promises
  * the order of a session across connections. */
 static void run_pass(struct node_reads *n) {
+    static const struct request_owner owner = {.is_extra = true, submit_read, loop_continue, end_read};
     struct runner *r = n->runner;
     for (uint32_t client = 0; client < usable_clients(r); client++)
         r->loop.process[client] = loop_new_process(r, client);
     n->next = n->failed.count = 0;
     n->is_behind = n->timed_out = false;
-    loop_run(r, &n->base, UINT64_MAX, true);
+    loop_run_for(r, &n->base, &owner);
 
     while (n->next < n->reads.count && !n->serves_nothing) list_add(&n->failed, n->reads.ops[n->next++]);
     struct read_list done = n->reads;
@@ -151,11 +158,7 @@ static void ask_node(struct runner *r, const struct read_list *all, uint8_t node
     uint32_t over_limit = choose_reads(r->history, all, node, limit, &n.reads);
     bool has_answered = n.reads.count + over_limit < all->count;
     n.should_serve = duty_of(r, 0, REQUEST_READ).nodes >> node & 1 && !has_answered;
-
-    r->loop.review = review_read;
-    r->loop.through = (uint8_t)(node + 1);
     if (n.reads.count) repeat_tries(r, try_pass, &n);
-    r->loop.through = 0;
 
     if (n.answers || !r->world->ops->node_status(r->world, node).up)
         recovery_add_wait(r, n.unserved);
