@@ -217,9 +217,9 @@ void steps_explain(struct linearizability *l, uint32_t group) {
     buffer_printf(&text, "%s does not follow the model %s.\n\n", object.text, m->name);
     result_mark_table(l->out, &text);
     buffer_printf(&text,
-                  "Of its %u completed operations, the first %u to end have a valid order. No valid order includes the "
+                  "Of its %u completed operation%s, the first %u to end %s a valid order. No valid order includes the "
                   "next one:\n",
-                  p->returns_count, stuck_at);
+                  p->returns_count, plural(p->returns_count), stuck_at, stuck_at == 1 ? "has" : "have");
     check_print_ops(l->h, &stuck->op, 1, &text);
     struct budget b = budget_to_explain(&l->budget);
     l->explaining = &b;

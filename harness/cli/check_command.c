@@ -602,8 +602,8 @@ int command_convert(struct cli *c) {
         find_run_models(c, &k);
         if (!c->quiet) {
             print_input_name(c, &k, stderr);
-            fprintf(stderr, ": %s, %u operations%s%s\n", format_name(&k), h->count, h->caveats ? "; " : "",
-                    h->caveats ? h->caveats : "");
+            fprintf(stderr, ": %s, %u operation%s%s%s\n", format_name(&k), h->count, plural(h->count),
+                    h->caveats ? "; " : "", h->caveats ? h->caveats : "");
         }
         if (h->origin && origin_has_doubts(h->origin))
             fprintf(stderr, "note: the output has only one reading of this file; `harrow check` on the original tells "

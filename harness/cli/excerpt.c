@@ -6,6 +6,8 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "base/base.h"
+
 #define SCREEN_COLUMNS 120u
 
 /* Returns the space at which to break a text that is longer than `room`, or NULL. A number keeps its unit. */
@@ -61,7 +63,8 @@ void print_lines(FILE *out, const char *text, struct excerpt x) {
         } else if (is_kept) {
             fprintf(out, "%s%.*s\n", x.indent, (int)size, text);
         }
-        if (gap_size && i + 1 == gap) fprintf(out, "%s... %zu more lines; --verbose prints all\n", x.indent, gap_size);
+        if (gap_size && i + 1 == gap)
+            fprintf(out, "%s... %zu more line%s; --verbose prints all\n", x.indent, gap_size, plural(gap_size));
         text += size + 1;
     }
 }

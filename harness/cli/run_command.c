@@ -9,9 +9,10 @@
 
 static void show_progress(void *unused, double fraction, const struct history *h) {
     if (fraction < 1)
-        progress_show("%.0f %% of the run: %u operations, %u faults", fraction * 100, h->count, h->faults_count);
+        progress_show("%.0f %% of the run: %u operation%s, %u fault%s", fraction * 100, h->count, plural(h->count),
+                      h->faults_count, plural(h->faults_count));
     else
-        progress_show("finishing the run, checking %u operations, and writing the report", h->count);
+        progress_show("finishing the run, checking %u operation%s, and writing the report", h->count, plural(h->count));
 }
 
 static void print_violation(void *cli, uint64_t time_ns, const char *check, const char *detail) {

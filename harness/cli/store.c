@@ -188,7 +188,7 @@ static bool confirm_removal(const struct cli *c, size_t count) {
 static int prune_runs(const struct cli *c, const struct run_info *runs, size_t selected, size_t count,
                       struct error *e) {
     if (!confirm_removal(c, selected)) {
-        fprintf(cli_out(c), "would remove %zu of %zu runs; add --yes to do it\n", selected, count);
+        fprintf(cli_out(c), "would remove %zu of %zu run%s; add --yes to do it\n", selected, count, plural(count));
         return 0;
     }
     /* Remove all folders first: on a full disk, the database needs that space before it can be written. */
@@ -198,7 +198,7 @@ static int prune_runs(const struct cli *c, const struct run_info *runs, size_t s
     bool failed = !s, busy = false;
     for (size_t i = 0; i < selected && !failed; i++) failed = rundb_remove(s, runs[i].run, e);
     for (size_t i = selected; i < count; i++) busy |= strcmp(runs[i].state, "running") == 0;
-    if (!failed) fprintf(cli_out(c), "removed %zu of %zu runs\n", selected, count);
+    if (!failed) fprintf(cli_out(c), "removed %zu of %zu run%s\n", selected, count, plural(count));
     if (!failed && !busy && rundb_compact(s, e))
         fprintf(stderr, "note     the database keeps its size, and new runs will reuse the space: %s\n", e->text);
     rundb_close(s);

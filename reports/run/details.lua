@@ -225,7 +225,7 @@ end
 
 local function file_item(file)
   local link = file.name:gsub("[^%w%-_.~]", function(c) return ("%%%02X"):format(c:byte()) end)
-  local size = file.size and (file.size < 1 << 10 and file.size .. " bytes" or
+  local size = file.size and (file.size < 1 << 10 and text.plural(file.size, "byte") or
     file.size < 1 << 20 and ("%.1f KiB"):format(file.size / 2 ^ 10) or ("%.1f MiB"):format(file.size / 2 ^ 20))
   return html.li { html.a { href = "./" .. link, file.name }, " ", html.small(size) }
 end

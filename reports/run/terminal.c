@@ -77,5 +77,6 @@ void report_changes(FILE *out, const json_t *changes, size_t limit) {
                     json_text_at(c, "outcome"), json_text_at(c, "reason"));
     }
     if (not_done > limit)
-        fprintf(out, "    and %zu more changes that were not done; harrow show lists them\n", not_done - limit);
+        fprintf(out, "    and %zu more change%s not done; harrow show lists all\n", not_done - limit,
+                not_done - limit == 1 ? " that was" : "s that were");
 }

@@ -86,8 +86,8 @@ static void on_report(void *ctx, const struct pool_report *r) {
     h->progress->seeds[r->index].reported = true;
     note_counts_add_run(&h->batch.notes, r, h->options.seed + r->index);
     count_seeds(h);
-    progress_show("%lu seeds, %zu found, at most %.0f s left", b->totals.done, json_object_size(h->bugs),
-                  batch_seconds_left(b, b->seeds.last - b->seeds.first + 1));
+    progress_show("%lu seed%s, %zu found, at most %.0f s left", b->totals.done, plural(b->totals.done),
+                  json_object_size(h->bugs), batch_seconds_left(b, b->seeds.last - b->seeds.first + 1));
     h->unknown += !pool_failed(r) && r->verdict == VERDICT_UNKNOWN;
     if (!pool_failed(r) || h->progress->seeds[r->index].bug) return;
     json_t *cause = json_text(*r->cause ? r->cause : r->why);

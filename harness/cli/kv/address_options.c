@@ -49,10 +49,11 @@ static int parse_founders(const struct node_addresses *a, struct node_options *o
     if (peers_count < 0 || clients_count < 0) return -1;
     if (clients_count != peers_count)
         return error_set(e,
-                         "--clients lists %d addresses, but --peers lists %d; each node needs one address in each list",
-                         clients_count, peers_count);
+                         "--clients lists %d address%s, but --peers lists %d; each node needs one address in each list",
+                         clients_count, clients_count == 1 ? "" : "es", peers_count);
     if (o->self >= peers_count)
-        return error_set(e, "--id %d is too large: --peers lists only %d addresses", o->self + 1, peers_count);
+        return error_set(e, "--id %d is too large: --peers lists only %d address%s", o->self + 1, peers_count,
+                         peers_count == 1 ? "" : "es");
     o->nodes = (uint8_t)peers_count;
     for (int i = 0; i < peers_count && !a->clients; i++) o->clients[i] = next_port(o->peers[i]);
     return 0;

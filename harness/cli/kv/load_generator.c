@@ -325,8 +325,8 @@ static void print_load(const struct kv_options *c, const struct kv_load_options 
                                 (double)r->max_ns / 1e6, "client_us_per_op", client_us));
         return;
     }
-    printf("%u client%s, %.1f s: %lu operations, %.0f per second", o->clients, plural(o->clients), seconds, r->ok,
-           rate);
+    printf("%u client%s, %.1f s: %lu operation%s, %.0f per second", o->clients, plural(o->clients), seconds, r->ok,
+           plural(r->ok), rate);
     printf("; %lu refused, %lu without an answer\n", r->refused, r->lost);
     printf("latency p50 %.3f ms, p90 %.3f ms, p99 %.3f ms, p99.9 %.3f ms, max %.3f ms\n", (double)r->p50_ns / 1e6,
            (double)r->p90_ns / 1e6, (double)r->p99_ns / 1e6, (double)r->p999_ns / 1e6, (double)r->max_ns / 1e6);

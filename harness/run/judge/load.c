@@ -152,8 +152,8 @@ static struct check_result report_too_few(const struct facts *f, const struct lo
                                "the history has %u operation%s; a meaningful result needs at least %u", c->ok,
                                plural(c->ok), f->load.min_ops)
             : check_result_new("load", VERDICT_UNKNOWN,
-                               "only %u of %u operations succeeded; at least %u are needed for a meaningful result",
-                               c->ok, c->all, f->load.min_ops);
+                               "only %u of %u operation%s succeeded; at least %u are needed for a meaningful result",
+                               c->ok, c->all, plural(c->all), f->load.min_ops);
     out.reason = "too few operations succeeded";
     note_overload(f, &out);
     if (2 * lateness_between(&f->late, 0, f->end_ns) > f->end_ns)
@@ -203,7 +203,8 @@ struct check_result load_check(const struct facts *f) {
     } else if (c.ok < f->load.min_ops) {
         out = report_too_few(f, &c);
     } else {
-        out = check_result_valid("load", JUDGED(c.all, "operations"), "%u of %u operations succeeded", c.ok, c.all);
+        out = check_result_valid("load", JUDGED(c.all, "operations"), "%u of %u operation%s succeeded", c.ok, c.all,
+                                 plural(c.all));
         note_overload(f, &out);
         note_idle_nodes(f, &out);
         note_made_up(f->history, &c, &out);

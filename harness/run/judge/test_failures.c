@@ -135,7 +135,8 @@ void failure_groups_print(const struct failure_groups *all, const char *unit, st
     for (size_t i = 0; i < all->count; i++) {
         const struct failure_group *g = &all->list[i];
         if (i == PRINTED_MAX && all->count > 2 * PRINTED_MAX)
-            buffer_printf(out, "  and %zu more groups, which --json lists\n", all->count - 2 * PRINTED_MAX);
+            buffer_printf(out, "  and %zu more group%s, which --json lists\n", all->count - 2 * PRINTED_MAX,
+                          plural(all->count - 2 * PRINTED_MAX));
         if (!is_printed(all, i)) continue;
         buffer_printf(out, "  %3lu %s%-1s  %s%s: %s\n", g->count, unit, plural(g->count),
                       g->is_allowed   ? "allowed      "

@@ -528,7 +528,7 @@ static void on_report(void *ctx, const struct pool_report *r) {
 static void on_tick(void *ctx) {
     const struct suite *s = ctx;
     s->on_tick(s->ctx);
-    progress_show("%lu runs", s->batch.totals.done);
+    progress_show("%lu run%s", s->batch.totals.done, plural(s->batch.totals.done));
 }
 
 /* A function of the scenario reveals its needs only when it runs. A test that has found a failure stays. */

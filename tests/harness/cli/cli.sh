@@ -208,6 +208,9 @@ run run own.lua --seed 1 --no-report
 expect_status "a scenario judges by a model of its own" 0
 expect_says "and says so" "$out" 'linearizable .* by own.lua'
 
+head -2 stale.jsonl >single.jsonl
+run convert single.jsonl
+expect_says "convert counts one operation in the singular" "$err" ', 1 operation$'
 run convert stale.jsonl --to edn -o stale.edn
 expect_status "convert writes EDN" 0
 expect_says "as Jepsen writes it" "$(cat stale.edn)" \

@@ -43,7 +43,7 @@ static void the_kind_of_an_error_decides_and_not_its_text(void **state) {
     expect_result(load_of(h, 0), NOT_EXERCISED, "no cas operation succeeded in 1 attempt: mismatch (1)");
     h->error[op] = history_intern(h, "no");
     h->error_kind[op] = ERROR_MISMATCH;
-    expect_result(load_of(h, 0), VALID, "0 of 1 operations succeeded");
+    expect_result(load_of(h, 0), VALID, "0 of 1 operation succeeded");
     h->error_kind[op] = ERROR_UNDECODABLE;
     expect_result(load_of(h, 0), UNDECIDED,
                   "1 answer could not be decoded, so the system may have returned damaged values; the first was to a "

@@ -202,9 +202,9 @@ void judge_available(const struct timeline *t, const struct service_check *k, st
                               k->during ? "" : " while no fault was active");
     if (e.unserved && !e.has_long_one)
         service_not_exercised(out,
-                              "no request was served in %zu of %zu periods between faults, but none lasted %.14g s; "
+                              "no request was served in %zu of %zu period%s between faults, but none lasted %.14g s; "
                               "use longer pauses between the faults",
-                              e.unserved, e.intervals, limit);
+                              e.unserved, e.intervals, plural(e.intervals), limit);
 
     if (out->verdict == VERDICT_INVALID) result_judged(out, MAX(e.intervals, 1), "periods");
     if (k->during && excused_ns)
@@ -261,8 +261,8 @@ void judge_majority_serves(const struct timeline *t, const struct service_check 
             class_names[required], limit);
     if (e.unserved && !e.has_long_one)
         service_not_exercised(
-            out, "the majority served no %s in %zu of %zu periods, but none lasted %.14g s; use longer faults",
-            class_names[required], e.unserved, e.intervals, limit);
+            out, "the majority served no %s in %zu of %zu period%s, but none lasted %.14g s; use longer faults",
+            class_names[required], e.unserved, e.intervals, plural(e.intervals), limit);
 
     report_wrong_clocks(t, out);
     report_blind_times(&owed, &found,
