@@ -18,9 +18,9 @@ struct identity {
     char cluster_name[IDENTITY_NAME_BYTES]; /* its beginning, for messages; empty if it is unknown */
     char protocol[VARIANT_TEXT_MAX];
     uint8_t place;
-    uint32_t incarnation;              /* 0 on a founder */
-    struct members founders;           /* as in --peers; empty if they are unknown */
-    uint64_t directories[MEMBERS_MAX]; /* the ids of the founders' directories; 0 until this node has met that one */
+    uint32_t incarnation;            /* 0 on a founder */
+    struct members founders;         /* as in --peers; empty if they are unknown */
+    uint64_t directories[NODES_MAX]; /* the ids of the founders' directories; 0 until this node has met that one */
 
     /* The options of the running process that its peers should share. In the file, they mean nothing. */
     uint32_t message_bytes, snapshot_entries;

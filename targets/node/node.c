@@ -344,7 +344,7 @@ static struct config replica_config(const struct node_options *o) {
                            .quota_bytes = KV_QUOTA_BYTES,
                            .limits = {.log_entries_max = log_entries_max(o->protocol),
                                       .log_bytes_max = 64u << 20,
-                                      .entry_bytes_max = o->message_bytes - ENTRY_FRAME_BYTES,
+                                      .entry_bytes_max = o->message_bytes - COMMAND_OVERHEAD_BYTES,
                                       .message_bytes_max = o->message_bytes,
                                       .reads_max = 16384,
                                       .inflight_max = 64}};

@@ -54,7 +54,7 @@ static struct identity identity_of_options(const struct node *n) {
 }
 
 static int refuse_founders(const struct node *n, const struct members *founders, struct error *e) {
-    char list[MEMBERS_MAX * ADDRESS_TEXT_MAX] = "", at[ADDRESS_TEXT_MAX];
+    char list[NODES_MAX * ADDRESS_TEXT_MAX] = "", at[ADDRESS_TEXT_MAX];
     const struct node_options *o = n->o;
     EACH_PLACE(place, founders->voters) {
         struct sockaddr_in address = member_peer_address(&founders->id[place]);

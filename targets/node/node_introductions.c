@@ -132,7 +132,7 @@ void introduction_forget(struct node *n, uint8_t place) {
 
 struct enquiry {
     struct node *node;
-    struct channel *channels[MEMBERS_MAX]; /* of the peers that have not answered yet */
+    struct channel *channels[NODES_MAX]; /* of the peers that have not answered yet */
     struct error *error;
     bool is_refused, is_late;
 };

@@ -3,8 +3,6 @@
 
 #include "targets/protocols/protocol.h"
 
-#define ENTRY_FRAME_BYTES 128u /* of a message, these are not for its command */
-
 enum stored_log {
     STORED_LOG_FITS,
     STORED_LOG_UNUSED, /* it fits, and holds no command yet */

@@ -371,6 +371,17 @@ struct message_layout;
 
 #define MESSAGE_KINDS_MAX 32
 
+enum { COMMAND_OVERHEAD_BYTES = 128 }; /* the most that a message adds to a command */
+
+struct log_format { /* lets `harrow node` refuse the log of another protocol, or of other options */
+    /* Returns the least message_bytes_max with which a replica can send this entry, or 0 if the protocol cannot have
+     * written it. NULL if the log holds commands instead of records. */
+    size_t (*message_bytes)(const struct entry *e, uint8_t nodes);
+    size_t meta_bytes[2]; /* the sizes of its meta block, once it has written one */
+    /* Returns -1 and sets e if the meta block was written with another configuration. May be NULL. */
+    int (*check_meta)(const struct config *c, struct bytes meta, struct error *e);
+};
+
 struct protocol {
     const char *name, *doc;
     const struct invariants *invariants;     /* what an outside observer can check (invariants.h); may be NULL */
@@ -401,6 +412,7 @@ struct protocol {
     /* Describes a message in one line, for traces. Returns the length. */
     size_t (*describe)(struct bytes message, char *out, size_t capacity);
     struct protocol_setting settings[PROTOCOL_SETTINGS_MAX];
+    const struct log_format *log_format; /* may be NULL */
     /* Reads are served by another replica than writes, so a client keeps one hint (`to` of RESPOND) for each. */
     bool reads_elsewhere;
     const char *leader_title; /* for reports, such as "the head"; NULL if it is simply the elected node */

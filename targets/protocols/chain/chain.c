@@ -255,4 +255,5 @@ const struct protocol chain_protocol = {
     .message_names = chain_message_names,
     .lay_out = chain_message_lay_out,
     LOG_PROTOCOL_FUNCTIONS,
+    .log_format = &(const struct log_format){.meta_bytes = {9}},
 };

@@ -359,6 +359,12 @@ static const struct protocol_counter counters[] = {
     {.name = NULL},
 };
 
+static size_t message_bytes_of(const struct entry *e, uint8_t nodes) {
+    struct epaxos_record r;
+    bool is_own = e->kind == ENTRY_RECORD && epaxos_record_decode(e->payload, nodes, &r);
+    return is_own ? r.command.size + COMMAND_OVERHEAD_BYTES : 0;
+}
+
 /*| @term epaxos [targets/protocols]
  *| The bundled store on Egalitarian Paxos, which has no leader.
  *|
@@ -412,4 +418,5 @@ const struct protocol epaxos_protocol = {
     .lay_out = epaxos_message_lay_out,
     .allows_replica_sessions = allows_replica_sessions,
     PROTOCOL_FUNCTIONS,
+    .log_format = &(const struct log_format){message_bytes_of},
 };

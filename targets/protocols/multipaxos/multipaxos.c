@@ -290,6 +290,12 @@ static uint32_t effects_needed(const struct config *c) {
     return 4 * c->limits.log_entries_max + c->limits.reads_max + 8u * c->nodes + 64;
 }
 
+static size_t message_bytes_of(const struct entry *e, uint8_t nodes) {
+    struct slot_record r;
+    bool is_own = slot_record_decode(e, &r) && (r.type == RECORD_ACCEPTED || r.type == RECORD_FOUND);
+    return is_own ? r.value.size + COMMAND_OVERHEAD_BYTES : 0;
+}
+
 /*| @term multipaxos [targets/protocols]
  *| The bundled store on Multi-Paxos, which has a stable leader.
  *|
@@ -324,4 +330,5 @@ const struct protocol multipaxos_protocol = {
     .message_names = multipaxos_message_names,
     .lay_out = multipaxos_message_lay_out,
     PROTOCOL_FUNCTIONS,
+    .log_format = &(const struct log_format){message_bytes_of, {8, 16}},
 };

@@ -175,6 +175,13 @@ static uint32_t effects_needed(const struct config *c) {
     return 4 * c->limits.log_entries_max + c->limits.reads_max + 16u * c->nodes + 4 * PAXOS_BATCH_MAX;
 }
 
+static size_t message_bytes_of(const struct entry *e, uint8_t nodes) {
+    enum { BATCH_FRAME_BYTES = 96 }; /* a value is a batch, which may fill the rest of a message */
+    struct slot_record r;
+    bool is_own = slot_record_decode(e, &r) && (r.type == RECORD_PROMISED || paxos_value_is_valid(r.kind, r.value));
+    return is_own ? r.value.size + BATCH_FRAME_BYTES : 0;
+}
+
 /*| @term paxos [targets/protocols]
  *| The bundled store on Basic Paxos, which has no leader.
  *|
@@ -207,4 +214,5 @@ const struct protocol paxos_protocol = {
     .message_names = paxos_message_names,
     .lay_out = paxos_message_lay_out,
     PROTOCOL_FUNCTIONS,
+    .log_format = &(const struct log_format){message_bytes_of, {8}},
 };

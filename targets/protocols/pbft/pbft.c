@@ -207,6 +207,22 @@ static uint32_t scratch_needed(const struct config *c) {
            (c->nodes + 2u) * (uint32_t)sizeof(struct pbft_report) + PBFT_WINDOW_MAX * 8 * SMALL_BYTES_MAX;
 }
 
+static size_t message_bytes_of(const struct entry *e, uint8_t nodes) {
+    struct pbft_record r;
+    bool is_own = e->kind == ENTRY_RECORD && pbft_record_decode(e->payload, &r);
+    return is_own ? r.batch.size + COMMAND_OVERHEAD_BYTES - sizeof(uint32_t)
+                  : 0; /* a batch adds a size to its command */
+}
+
+static int check_meta(const struct config *c, struct bytes meta, struct error *e) {
+    struct pbft_meta stored;
+    if (!meta.size) return 0;
+    memcpy(&stored, meta.data, sizeof stored);
+    if (stored.period == (c->snapshot_entries < PBFT_PERIOD_MAX ? c->snapshot_entries : PBFT_PERIOD_MAX)) return 0;
+    return error_set(e, "has a checkpoint every %u entries; start the node with --snapshot-entries %u", stored.period,
+                     stored.period);
+}
+
 /*| @term pbft [targets/protocols]
  *| The bundled store on PBFT, which tolerates f Byzantine replicas of 3f + 1.
  *|
@@ -263,4 +279,5 @@ const struct protocol pbft_protocol = {
     .message_names = pbft_message_names,
     .lay_out = pbft_message_lay_out,
     PROTOCOL_FUNCTIONS,
+    .log_format = &(const struct log_format){message_bytes_of, {sizeof(struct pbft_meta)}, check_meta},
 };

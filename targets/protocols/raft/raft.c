@@ -255,4 +255,5 @@ const struct protocol raft_protocol = {
     .message_names = raft_message_names,
     .lay_out = raft_message_lay_out,
     LOG_PROTOCOL_FUNCTIONS,
+    .log_format = &(const struct log_format){.meta_bytes = {9}},
 };

@@ -216,6 +216,13 @@ static const struct protocol_counter counters[] = {
     {.name = NULL},
 };
 
+static int check_meta(const struct config *c, struct bytes meta, struct error *e) {
+    struct vr_meta stored = vr_meta_read(meta);
+    if (!(c->settings[VR_SETTING_DISK] == VR_DISK_NONE ? stored.view : stored.starts)) return 0;
+    return error_set(e, "was written with --protocol %s; start the node with that",
+                     stored.view ? "vr" : "vr:disk=none");
+}
+
 /*| @term vr [targets/protocols]
  *| The bundled store on Viewstamped Replication, with or without a log on disk.
  *|
@@ -254,4 +261,5 @@ const struct protocol vr_protocol = {
                                       "Whether the log and the view are on disk, or recovered from the other replicas.",
                                       {[VR_DISK_LOG] = {"log"}, [VR_DISK_NONE] = {"none", .forgets = true}}}},
     PROTOCOL_FUNCTIONS,
+    .log_format = &(const struct log_format){NULL, {sizeof(struct vr_meta)}, check_meta},
 };

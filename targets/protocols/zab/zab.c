@@ -273,4 +273,5 @@ const struct protocol zab_protocol = {
     .reads_elsewhere = true,
     .end_turn = zab_broadcast_end_turn,
     LOG_PROTOCOL_FUNCTIONS,
+    .log_format = &(const struct log_format){.meta_bytes = {17}},
 };
