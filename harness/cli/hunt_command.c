@@ -152,9 +152,9 @@ static int finish_failure(const struct cli *c, const struct hunt *h, struct run_
     return failed;
 }
 
-/* Adds a note if two runs of the first seed differ, and returns whether they do. A third-party program in simulated time may
- * do something that harrow does not control, and then its failures are not reproducible. With --for, a worker has made
- * the second run. */
+/* Adds a note if two runs of the first seed differ, and returns whether they do. A third-party program in simulated
+ * time may do something that harrow does not control, and then its failures are not reproducible. With --for, a worker
+ * has made the second run. */
 static bool repeat_first_seed(const struct cli *c, struct hunt *h) {
     if (h->failures || target_of(h->options.target)->runs_in_process || cli_real_time(c) || !h->first_hash)
         return false;

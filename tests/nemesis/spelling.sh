@@ -47,7 +47,7 @@ done
 compare lagging-leader raft:process=true --time 2 # here, disks with FUSE would change the trace
 
 typo='return { nodes = 3, time = 5, workload = register {}, nemesis = function(c) c:kill(1) c:kill(4) end }'
-for comment in '' '-- TODO: add a partition' 'local mix = { add = 1, remove = 1 }'; do
+for comment in '' '-- Later, add a partition' 'local mix = { add = 1, remove = 1 }'; do
     printf '%s\n' "$comment" "$typo" >typo.lua
     run run typo.lua --seed 1 --no-report
     expect_said "a slot that is never filled is an error, with '$comment'" 254 'there is no node 4'

@@ -33,8 +33,8 @@ done
 scenario ''
 node "[ \$((\$(od -An -N1 -tu1 /dev/urandom) % 4)) != 0 ] || { $(panic 'two leaders'); }"
 run test s.lua --target ./store.lua --seeds 1..12 --json
-expect_same "a crash in some starts fails a suite" "$status $(json '.scenarios[0] | [.valid > 0, .broken] | tostring')" \
-    '1 [true,0]'
+expect_same "a crash in some starts fails a suite" "$status $(json '.scenarios[0] | "\(.valid > 0) \(.broken)"')" \
+    '1 true 0'
 seed=$(json '.scenarios[0].failures[0].seed')
 run run s.lua --target ./store.lua --seed "$seed"
 expect_said "and its run" 1 '^why +exits: .*two leaders' '^the run stopped at the violation'

@@ -118,9 +118,9 @@ slip_peers() {
 
 slip_directory() {
     refused "another --cluster" 'belongs to --cluster harrow, not to test' "data$last" "$last" --cluster test
-    rm -rf copy && cp -r foreign/data1 copy
+    rm -rf copy && cp -r similar/data1 copy
     refused "the directory of another node" 'belongs to the node with --id 1' copy "$last"
-    refused "the directory of a similar cluster" 'another data directory' "foreign/data$last" "$last"
+    refused "the directory of a similar cluster" 'another data directory' "similar/data$last" "$last"
     refused "a mistyped --data" "has known n$last with another data directory, so with --data typo" typo "$last"
     copy && rm copy/identity
     refused "a deleted identity" "has known n$last with another" copy "$last"
@@ -240,8 +240,8 @@ check_protocol() {
     protocol=$1 keys=0 all=(1 2 3)
     [ "$protocol" != pbft ] || all+=(4)
     last=${all[-1]} peers=("${all[@]}")
-    mkdir "$protocol" "$protocol/foreign"
-    cd "$protocol/foreign"
+    mkdir "$protocol" "$protocol/similar"
+    cd "$protocol/similar"
     start_all && write && settle && stop "${all[@]}"
     cd ..
 
