@@ -28,9 +28,9 @@ static void print_test(const struct cli *c, const struct regression_test *t, dou
                 r->seeds);
     if (!r->is_weak) return;
 
-    fprintf(out, "weak     this test may pass although the bug is still there; %s\n",
+    fprintf(out, "weak     this test may pass although the bug is still there, so a pass is unknown; %s\n",
             t->stopped_early ? "harrow had to stop before it had measured enough"
-                             : "too few other seeds failed. More --runs may help");
+                             : "too few other seeds failed. `harrow shrink --runs N` tries more");
 }
 
 int cli_write_test(const struct cli *c, const struct shrunk *s, uint64_t deadline_wall_ns, json_t **out, uint64_t *seed,

@@ -131,6 +131,7 @@ struct regression {            /* the field `regression` */
     uint32_t failed, tried;    /* seeds, when the test was written */
     uint32_t seeds;            /* how many the test must run */
     bool is_weak;
+    bool is_inconclusive; /* a suite calls it unknown if no seed fails */
 };
 
 #define TARGET_SETTINGS_MAX 32

@@ -112,7 +112,8 @@ static void read_expectations(struct fields *outer, struct scenario *out) {
  *| @option seeds integer = 1 -- the number of seeds that `harrow test` runs at least
  *| @option tried integer = 0 -- the number of fresh seeds on which the test was measured when it was written
  *| @option failed integer = 0 -- how many of them failed with the cause
- *| @option weak boolean = false -- the test may miss the bug more often than once in a hundred times */
+ *| @option weak boolean = false -- the test may miss the bug more often than once in a hundred times
+ *| @option inconclusive boolean = false -- `harrow test` calls the test unknown if no seed fails */
 static void read_regression(struct fields *outer, struct regression *out) {
     lua_State *L = outer->L;
     if (!fields_any(outer, "regression")) return;
@@ -125,6 +126,7 @@ static void read_regression(struct fields *outer, struct regression *out) {
         fields_count(&f, "tried", 0, REGRESSION_SEEDS_MAX, &out->tried);
         fields_count(&f, "failed", 0, out->tried, &out->failed);
         fields_boolean(&f, "weak", &out->is_weak);
+        fields_boolean(&f, "inconclusive", &out->is_inconclusive);
         fields_end(&f);
     }
     if (lua_toboolean(L, -1) && (!out->cause || !out->check))

@@ -445,7 +445,7 @@ static void put_regression(struct buffer *out, const struct plan *p) {
     put_string(out, "  regression = {\n    cause = ", bytes_str(r->cause));
     put_string(out, ",\n    check = ", bytes_str(r->check));
     if (r->tried) buffer_printf(out, ", failed = %u, tried = %u", r->failed, r->tried);
-    buffer_printf(out, ", seeds = %u%s,\n  },\n", r->seeds, r->is_weak ? ", weak = true" : "");
+    buffer_printf(out, ", seeds = %u%s,\n  },\n", r->seeds, r->is_weak ? ", weak = true, inconclusive = true" : "");
 }
 
 /* Appends a part of a target's spec. If that is the path of a file, it is made relative to the test's directory. A file

@@ -5,7 +5,8 @@
  *   2. The winner may have been lucky, so its rate is measured on other seeds.
  *   3. The test gets enough seeds to miss the bug less than once in a hundred times, even at half that rate.
  *
- * CPU time is estimated from events, so the result is the same on every machine and with any number of workers. */
+ * CPU time is estimated from events, so the result is the same on every machine and with any number of workers. Only
+ * the budget of real programs is measured, because the cost of their events varies widely. */
 #include "harness/search/internal.h"
 
 #include <math.h>
@@ -21,6 +22,8 @@
 #define MEASURED_SEEDS_MIN 30u
 #define FAILURES_MIN 3u /* fewer leave the rate too uncertain for MISS_CHANCE */
 #define FIRST_ROUND_RUNS 4u
+#define PROGRAMS_CPU_MINUTES 10u
+#define PROGRAMS_RUNS_MIN 60u /* a slow system exceeds that time, or the first round would leave none to measure */
 
 /* A failure counts for less in these cases. Seeds cannot show that a form breaks when a timeout grows by a tenth. And a
  * form with undecided runs will not be valid after the fix. */
@@ -34,7 +37,8 @@ struct effort {
 static const struct budget {
     struct effort limit; /* of which the race may use two thirds */
     uint64_t failures_to_win, failures_to_measure;
-} in_process = {{RUNS_MAX, 24000000}, 24, 40}, of_programs = {{150, UINT64_MAX}, 8, 10};
+    bool is_in_cpu_time; /* then limit.cost is known only after the first round */
+} in_process = {{RUNS_MAX, 24000000}, 24, 40}, of_programs = {{RUNS_MAX, UINT64_MAX}, 8, 10, true};
 
 struct trial { /* a form on one range of seeds */
     const struct form *form;
@@ -52,6 +56,7 @@ struct contest {
     const char *cause;
     struct budget budget;
     struct effort spent;
+    uint64_t spent_cpu_ns;
     struct trial *trials; /* those of this round */
     size_t count;
     bool stopped_early;
@@ -60,13 +65,17 @@ struct contest {
 static struct budget budget_of(const struct plan *p, uint64_t runs_max) {
     struct budget b = target_of(p->origin->options.target)->runs_in_process ? in_process : of_programs;
     if (runs_max) b.limit = (struct effort){MIN(runs_max, RUNS_MAX), UINT64_MAX};
+    b.is_in_cpu_time &= !runs_max;
     return b;
 }
 
 const char *regression_budget_text(const struct shrunk *s, uint64_t runs_max) {
-    struct effort limit = budget_of(s->plan, runs_max).limit;
-    return limit.cost == UINT64_MAX ? text_printf("%lu run%s", limit.runs, plural(limit.runs))
-                                    : text_printf("%lu million events", limit.cost / 1000000);
+    struct budget b = budget_of(s->plan, runs_max);
+    if (b.is_in_cpu_time)
+        return text_printf("%u minutes of CPU time (%u runs of a slow system)", PROGRAMS_CPU_MINUTES,
+                           PROGRAMS_RUNS_MIN);
+    return runs_max ? text_printf("%lu run%s", b.limit.runs, plural(b.limit.runs))
+                    : text_printf("%lu million events", b.limit.cost / 1000000);
 }
 
 static struct trial trial_new(const struct form *form, uint64_t first_seed) {
@@ -123,6 +132,14 @@ static void on_tick(void *ctx) {
 static void on_overdue(void *ctx, uint64_t index) {
 }
 
+/* Converts a budget of CPU time into events, at the speed of the runs so far. */
+static void calibrate_budget(struct contest *c) {
+    if (!c->budget.is_in_cpu_time || !c->spent.runs) return;
+    double multiple = 60 * PROGRAMS_CPU_MINUTES / ns_to_seconds(MAX(c->spent_cpu_ns, NS_PER_MS));
+    c->budget.limit.cost =
+        MAX((uint64_t)(multiple * (double)c->spent.cost), PROGRAMS_RUNS_MIN * c->spent.cost / c->spent.runs);
+}
+
 /* Runs the due seeds. Returns false if there were none, or if some did not finish. */
 static bool run_round(struct contest *c) {
     struct pool pool = {.jobs = c->how->jobs,
@@ -133,8 +150,10 @@ static bool run_round(struct contest *c) {
                         .on_overdue = on_overdue,
                         .ctx = c};
     for (size_t i = 0; i < c->count; i++) pool.count += c->trials[i].due;
-    uint64_t runs = c->spent.runs + pool.count;
+    uint64_t runs = c->spent.runs + pool.count, cpu_before_ns = ended_children_ns();
     if (pool.count && !interrupt_count) pool_run(&pool, NULL);
+    c->spent_cpu_ns += ended_children_ns() - cpu_before_ns;
+    calibrate_budget(c);
     for (size_t i = 0; i < c->count; i++) c->trials[i].started += c->trials[i].due;
     c->stopped_early |= c->spent.runs < runs;
     return pool.count && !c->stopped_early;

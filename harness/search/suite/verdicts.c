@@ -31,9 +31,14 @@ static enum verdict test_expectation(const struct test *t) {
     return t->counts[OUTCOME_VALID] == t->seeds ? VERDICT_INVALID : VERDICT_UNKNOWN;
 }
 
+/* Whether a weak regression test has passed, which says nothing about its bug. */
+static bool proves_nothing(const struct test *t) {
+    return t->regression.is_inconclusive && t->done && !t->counts[OUTCOME_INVALID] && !t->expected;
+}
+
 /* Returns the test's verdict, ignoring unknown runs; --max-unknown limits their share of the whole suite instead. */
 static enum verdict verdict_without_unknown_runs(const struct suite *s, const struct test *t) {
-    bool finished = test_is_complete(s, t) && !test_broken_runs(t);
+    bool finished = test_is_complete(s, t) && !test_broken_runs(t) && !proves_nothing(t);
     if (t->counts[OUTCOME_INVALID]) return VERDICT_INVALID;
     return finished ? verdict_merge(test_expectation(t), t->baseline) : VERDICT_UNKNOWN;
 }
@@ -79,6 +84,7 @@ int suite_status(const struct suite *s) {
 static enum case_result result_of_all_seeds(const struct suite *s, const struct test *t) {
     if (t->counts[OUTCOME_INVALID] || test_expectation(t) == VERDICT_INVALID) return CASE_FAILED;
     if (!test_is_complete(s, t) || test_broken_runs(t) || test_expectation(t) != VERDICT_VALID) return CASE_ERROR;
+    if (proves_nothing(t)) return CASE_ERROR;
     return counted_unknown_runs(s, t) == t->done ? CASE_SKIPPED : CASE_PASSED;
 }
 
@@ -223,6 +229,10 @@ static json_t *test_problem(const struct suite *s, const struct test *t) {
                       *t->expected ? " in the check " : "", t->expected, t->done, plural(t->done),
                       expectation_advice(t), replay);
         free(replay);
+    } else if (proves_nothing(t)) {
+        buffer_printf(&out, "no seed failed, but that does not show a fix. With the bug still there, write a stronger "
+                            "test: harrow shrink RUN --runs N --write FILE, with a larger N. To accept this test as it "
+                            "is, remove its `inconclusive = true`\n");
     }
     return take_text(&out);
 }

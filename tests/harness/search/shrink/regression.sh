@@ -96,8 +96,12 @@ expect_said "and so does a run" 1 'is a weak regression test'
 run test weak.lua --seeds 5..6 --json
 expect_same "--seeds keeps its seed, and the test expects no failure" '1 1 1' \
     "$status $(of_test .regression.failed_now) $(jq '.scenarios | length' out.txt)"
-run test weak.lua --set limit=0 --junit junit.xml
-expect_said "a suite that passes says it, too" 0 'valid \(weak\)'
+run test weak.lua --set limit=0 --junit junit.xml --max-unknown 100
+expect_said "a weak test that passes is unknown, and says what to do" 2 'unknown \(weak\)' 'harrow shrink RUN --runs N'
+expect "JUnit has it as an error" grep -q '<error .*does not show a fix' junit.xml
+sed 's/, inconclusive = true//' weak.lua >released.lua # as 0.6.0 wrote it
+run test released.lua --set limit=0 --junit junit.xml
+expect_said "without that field, it is valid, with a note" 0 'valid \(weak\)'
 expect "also in JUnit" grep -q 'This test is weak' junit.xml
 run run weak.lua --no-report
 shrink_into again.lua shrink last --runs 5 --no-report
