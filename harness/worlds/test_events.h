@@ -32,6 +32,7 @@ struct test_execution { /* one execution of a command; its texts are interned, o
     uint32_t summary_size; /* the bytes of that text before the assertion's details */
     uint32_t unreadable;   /* describes the first assertion that harrow could not read */
     uint32_t output;       /* the end of its output, unless all went well; or why it did not start */
+    const char *skipped;   /* if it passed: a test that it skipped, but did not skip before the faults; or NULL */
 };
 
 enum test_failure_kind {

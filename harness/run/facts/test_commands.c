@@ -20,6 +20,7 @@ static const struct field execution_fields[] = {
     {FIELD(test_execution, summary_size, AS_INTEGER)},
     {FIELD(test_execution, unreadable, AS_INTERNED)},
     {FIELD(test_execution, output, AS_INTERNED)},
+    {FIELD(test_execution, skipped, AS_STRING)},
     {0},
 };
 static const struct field failure_fields[] = {

@@ -264,6 +264,17 @@ static void list_exercises(const struct facts *f, struct check_result *out) {
         result_exercise(out, history_text(f->history, t->list[i].name), t->list[i].end != TEST_NOT_STARTED);
 }
 
+/* Returns an execution after the faults that skipped a test, and after which the command did not run there again. */
+static const struct test_execution *lasting_skip(const struct test_events *t) {
+    for (const struct test_execution *x = t->list; x < t->list + t->count; x++) {
+        bool is_lasting = x->skipped && x->phase == TESTS_AFTER;
+        for (const struct test_execution *later = x + 1; is_lasting && later < t->list + t->count; later++)
+            is_lasting = later->name != x->name || later->node != x->node;
+        if (is_lasting) return x;
+    }
+    return NULL;
+}
+
 static struct check_result summarize(const struct facts *f) {
     const struct test_events *t = &f->tests.events;
     uint64_t passed = 0, killed = 0, evidence = 0;
@@ -282,9 +293,16 @@ static struct check_result summarize(const struct facts *f) {
                          plural(t->count), t->commands, plural(t->commands));
     if (t->template) detail_append(&out, " (template %s)", t->template);
     uint32_t needed = MAX(f->load.min_ops, 1);
+    const struct test_execution *skip = lasting_skip(t);
     if (!t->finished) {
         out.reason = "the run ended before all commands had their turn";
         detail_append(&out, ", but %s", out.reason);
+    } else if (skip) {
+        out.reason = "a test that passed before the faults was skipped after the recovery";
+        detail_append(&out,
+                      ", but %s still skipped \"%s\" at %.1f s, unlike before the faults. The system may be broken; "
+                      "see " TESTS_LOG_FILE ", and let the test fail instead of skipping itself",
+                      history_text(f->history, skip->name), skip->skipped, ns_to_seconds(skip->end_ns));
     } else if (evidence < needed) {
         out.reason = "too few test commands passed";
         out.not_exercised = true;
@@ -345,6 +363,7 @@ static bool allows_by_output(const struct facts *f) {
  *| - harrow could not parse an assertion.
  *| - A suite failed during faults, the target has `allowed_failures`, and harrow could not read the suite's report.
  *|   Or a failed test of Go logged an allowed entry, and another that is not allowed.
+ *| - The last execution of a command skipped a test that passed before the faults; see `harrow help test-retries`.
  *| - The run ended before harrow had run all final commands.
  *|
  *| An execution is evidence if it began in the main phase or later, and passed or evaluated an assertion. The check

@@ -37,6 +37,7 @@ static struct test_execution draw_execution(struct prng *r, uint32_t text) {
     x.has_assertions = prng_below(r, 2);
     x.broken = x.has_assertions && prng_below(r, 10) == 0 ? text : NO_STRING;
     x.unreadable = prng_below(r, 20) == 0 ? text : NO_STRING;
+    x.skipped = test_passed(&x) && prng_below(r, 4) == 0 ? "a test" : NULL;
     return x;
 }
 
@@ -114,6 +115,9 @@ static enum verdict reference(const struct table *t) {
         unknown |= x->end == TEST_NOT_STARTED && !(x->node == 0 && x->phase == TESTS_MAIN && t->had_fault[end]);
         unknown |= x->is_final_check && has_failed;
         unknown |= inside && x->unreadable != NO_STRING;
+        const struct test_execution *last = t->list + t->f.tests.events.count - 1;
+        while (last->node != x->node) last--;
+        unknown |= last->phase == TESTS_AFTER && last->skipped;
         bool counts =
             x->phase != TESTS_BEFORE && ((x->end == TEST_EXITED && !x->status) || (inside && x->has_assertions));
         evidence += counts;

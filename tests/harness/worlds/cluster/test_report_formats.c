@@ -54,6 +54,21 @@ static void expect_tap(const char *output, const char *expected) {
     expect_failures(&all, expected);
 }
 
+static void skipped_tests_are_found_in_each_format(void **state) {
+    struct skipped_tests found = {0};
+    struct error e;
+    skipped_tests_read_output(&found, "1..5\nok 1 - lists\nok 2 - pays # SKIP no bank\n  ok 3 ships # skip\n"
+                                      "ok 4 # skip no name\nok 5 - later # todo\n1..0 # SKIP all\n"
+                                      "--- PASS: TestA (0.00s)\n    --- SKIP: TestB/c (0.00s)\n"
+                                      "{\"Action\":\"output\",\"Output\":\"--- SKIP: TestD (0.00s)\\n\"}\n");
+    const char *xml = "<testsuite><testcase name='a'/><testcase classname='shop' name='b'><skipped/></testcase>"
+                      "<testcase name='c'><skipped type='pytest.xfail'/></testcase></testsuite>";
+    assert_int_equal(failed_tests_read_junit(&(struct failed_tests){.skipped = &found}, bytes_str(xml), &e), 0);
+    assert_string_equal(buffer_text(&found.names), "pays\nships\nok 4\n1..0\nTestB/c\nTestD\nshop.b\n");
+    assert_int_equal(found.passed, 5);
+    buffer_free(&found.names);
+}
+
 enum form { AS_RECORDED, WITH_CRLF, WITH_CR, WITH_MARK, IN_UTF_16, FORMS };
 
 /* Beyond ASCII, UTF-16 gets only U+FFFD right, which Go writes for the escape character. */
@@ -279,6 +294,7 @@ int main(void) {
         cmocka_unit_test(surefire_counts_each_attempt),
         cmocka_unit_test(bats_quotes_no_code),
         cmocka_unit_test(perl_counts_an_early_end),
+        cmocka_unit_test(skipped_tests_are_found_in_each_format),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

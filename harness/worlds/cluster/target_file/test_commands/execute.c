@@ -108,7 +108,7 @@ static void count_result(const struct cluster *c, struct test_command *command, 
     if (test_passed(x)) {
         command->passes++;
         if (*owed) --*owed;
-        command->faults_at_pass = c->world.caller.history->faults_count;
+        command->faults_at_pass = x->skipped ? 0 : c->world.caller.history->faults_count;
     } else if (x->end == TEST_KILLED) {
         command->was_killed = true;
     } else if (command->kind == TEST_SUITE && x->phase >= (c->config.tests.is_sparse ? TESTS_AFTER : TESTS_MAIN)) {

@@ -32,6 +32,8 @@ struct test_command {
     uint32_t starts, passes;
     uint8_t passes_owed[NODES_MAX]; /* by a suite, where it has failed since time 0 */
     uint32_t faults_at_pass;        /* how many faults had begun when it last passed */
+    uint32_t tests_passed;          /* in its last execution that passed before the faults */
+    struct map64 skipped_tests;     /* the hashes of the names that this execution skipped */
     bool was_killed;                /* at least once */
     bool outlasted;                 /* it still ran at its timeout after the recovery */
 };
@@ -77,7 +79,7 @@ struct test_commands {
         struct test_command *list[TEST_COMMANDS_MAX];
         size_t count, done;
         uint32_t failures, passed_nodes; /* of the current command; the second is a mask */
-        bool awaits_result, is_last_try;
+        bool awaits_result, began_settled;
         uint64_t due_ns;
     } sequence;
     uint64_t recovered_ns; /* 0 until the nodes are healthy after the faults */

@@ -221,6 +221,37 @@ static void find_failures(struct cluster *c, const struct test_slot *slot, const
     free(o.text);
 }
 
+/* Before the faults, learns which tests the command skips. Afterwards, looks for another one. That counts only if fewer
+ * tests have passed, because the name of a test that is always skipped may vary. */
+static void find_new_skip(struct cluster *c, struct test_slot *slot, const char *output_path) {
+    struct test_command *command = slot->command;
+    struct skipped_tests found = {0};
+    struct reading r = {c, slot, .failed.skipped = &found};
+    struct output o = read_output(output_path, TEST_OUTPUT_BYTES_MAX);
+    make_plain(&o);
+    read_all_reports(&r);
+    skipped_tests_read_output(&found, o.text);
+
+    bool precedes_faults = !c->world.caller.history->faults_count, is_new;
+    if (precedes_faults) {
+        command->tests_passed = found.passed;
+        map64_clear(&command->skipped_tests);
+    }
+    char *rest = buffer_text(&found.names);
+    for (const char *name; *rest && !slot->execution.skipped && (name = strsep(&rest, "\n"));) {
+        uint64_t hash = hash_bytes(bytes_str(name), 0);
+        if (precedes_faults)
+            map64_put(&command->skipped_tests, hash, &is_new);
+        else if (found.passed < command->tests_passed && !map64_get(&command->skipped_tests, hash))
+            slot->execution.skipped = tests_text(c, "%s", name);
+    }
+
+    buffer_free(&found.names);
+    failed_tests_free(&r.failed);
+    map64_free(&r.files);
+    free(o.text);
+}
+
 void test_keep_output(struct cluster *c, struct test_slot *slot) {
     struct test_execution *x = &slot->execution;
     const char *path = tests_text(c, "%s/output", slot->folder);
@@ -234,6 +265,7 @@ void test_keep_output(struct cluster *c, struct test_slot *slot) {
     bool has_hung = x->end == TEST_TIMED_OUT || (x->end == TEST_KILLED && slot->command->outlasted && !slot->lost_node);
     if (x->end == TEST_EXITED ? x->status || may_be_disturbed : has_hung && may_be_disturbed)
         find_failures(c, slot, path);
+    if (test_passed(x)) find_new_skip(c, slot, path);
     append_to_log(c, slot, path);
     unlink(path);
 }

@@ -142,7 +142,7 @@ static void accept_pass(struct cluster *c, const struct test_execution *x) {
 static bool accept_result(struct cluster *c, const struct test_execution *x) {
     struct test_sequence *s = &tests_of(c)->sequence;
     s->awaits_result = false;
-    if (test_passed(x)) {
+    if (test_passed(x) && (!x->skipped || s->began_settled)) { /* the judge objects to a skip that lasts */
         accept_pass(c, x);
         return true;
     }
@@ -153,7 +153,8 @@ static bool accept_result(struct cluster *c, const struct test_execution *x) {
     bool awaits_settle = x->is_final_check || doublings > RETRY_DOUBLINGS_MAX;
     s->due_ns = awaits_settle ? UINT64_MAX : host_now_ns(c) + (RETRY_NS << doublings);
     bool broke_assertion = x->broken != NO_STRING && c->config.invariants;
-    return !s->is_last_try && !broke_assertion && x->end != TEST_NOT_STARTED;
+    bool is_last_try = s->began_settled || (x->tolerates_faults && !x->skipped);
+    return !is_last_try && !broke_assertion && x->end != TEST_NOT_STARTED;
 }
 
 /* The command's remaining nodes are down. Whether they may be is for the check `recovers` to say. */
@@ -189,7 +190,7 @@ static enum tests_progress step_sequence(struct cluster *c, bool settled) {
     if (!test_start(c, command, s->passed_nodes, hash_mix(c->seed, s->done)))
         return settled ? skip_nodes(c) : TESTS_CONTINUE;
     s->awaits_result = true;
-    s->is_last_try = settled || tolerates_faults(command);
+    s->began_settled = settled;
     return TESTS_CONTINUE;
 }
 
@@ -318,6 +319,7 @@ void tests_close(struct cluster *c) {
     tests_stop(c);
     free(c->world.activity.tests.list);
     free(c->world.activity.tests.failures);
+    for (size_t i = 0; i < t->count; i++) map64_free(&t->list[i].skipped_tests);
     heap_free(&t->suite_starts);
     arena_free(&t->memory);
     free(t->slots);

@@ -23,6 +23,9 @@ void failed_tests_remove(struct failed_tests *all, size_t at);
 /* output.c */
 void read_early_ends(struct failed_tests *all, const char *output);
 
+/* skips.c */
+void skipped_tests_add(struct skipped_tests *all, const char *name, size_t size);
+
 /* go_test.c */
 void go_read_output(struct failed_tests *all, const char *output);
 /* `log` has the lines of one failed test. It has no result if its process ended first. */

@@ -73,25 +73,29 @@ static void read_failure(struct failed_tests *all, const char *test, xmlNode *fa
     free(message);
 }
 
-/* Node.js writes the failure even of a test that is expected to fail. */
-static bool is_expected_to_fail(xmlNode *test_case) {
-    bool is_expected = false;
+/* `type` may be NULL for any. */
+static bool is_skipped(xmlNode *test_case, const char *type) {
+    bool found = false;
     for (xmlNode *child = test_case->children; child; child = child->next) {
         if (!is_element(child, "skipped")) continue;
-        char *type = attribute(child, "type");
-        is_expected |= strcmp(type, "todo") == 0;
-        free(type);
+        char *given = attribute(child, "type");
+        found |= !type || strcmp(given, type) == 0;
+        free(given);
     }
-    return is_expected;
+    return found;
 }
 
 static void read_case(struct failed_tests *all, xmlNode *test_case) {
-    if (is_expected_to_fail(test_case)) return;
+    if (is_skipped(test_case, "todo")) return; /* Node.js writes the failure even of a test that is expected to fail */
     char *class = attribute(test_case, "classname"), *name = attribute(test_case, "name");
     bool adds_class = *class && strcmp(class, name) != 0;
     char *test = xformat("%s%s%s", adds_class ? class : "", adds_class ? "." : "", name);
     for (xmlNode *child = test_case->children; child; child = child->next)
         if (is_failure(child)) read_failure(all, test, child);
+    if (all->skipped && is_skipped(test_case, NULL) && !is_skipped(test_case, "pytest.xfail"))
+        skipped_tests_add(all->skipped, test, strlen(test));
+    else if (all->skipped)
+        all->skipped->passed++;
     free(test);
     free(name);
     free(class);

@@ -4,6 +4,7 @@
  *   junit.c     reads JUnit XML
  *   output.c    reads TAP, and the lines with which other runners report an early end
  *   go_test.c   reads the output of `go test`, which is also what JUnit files of Go have in each failure
+ *   skips.c     finds the tests that skipped themselves, in TAP and the output of Go
  *   messages.c  removes colours and quoted code */
 #pragma once
 
@@ -18,9 +19,15 @@ struct failed_test {
     bool is_entry;        /* it is one of several entries in the log of the test */
 };
 
+struct skipped_tests {
+    struct buffer names; /* each is printable, and ends with a newline */
+    uint32_t passed;     /* the number of the other tests */
+};
+
 struct failed_tests { /* zero-initialize it */
     struct failed_test *list;
     size_t count, capacity;
+    struct skipped_tests *skipped; /* optional: failed_tests_read_junit adds to it */
 };
 
 /* Returns the text without colours, with only tabs and newlines as control characters. It converts UTF-16 to UTF-8.
@@ -32,3 +39,4 @@ int failed_tests_read_junit(struct failed_tests *all, struct bytes xml, struct e
 /* Takes a result of report_text. Skips the tests that `all` already has, since a runner may write both forms. */
 void failed_tests_read_output(struct failed_tests *all, const char *output);
 void failed_tests_free(struct failed_tests *all);
+void skipped_tests_read_output(struct skipped_tests *all, const char *output); /* takes a result of report_text */
