@@ -452,4 +452,5 @@ return {
   is_keyword = selection.is_keyword, terminate = terminate, stop_grace = services.stop_grace, report = report,
   await_leader = selection.await_leader, report_role = selection.report_role, shows_no_roles = selection.shows_no_roles,
   report_no_leader = selection.report_no_leader, clients = clients, suite_nodes = services.suite_nodes,
+  default_role = selection.default_role,
 }

@@ -322,7 +322,9 @@ local slow = link_fault("slow_link", "slow link", { by = 0.05, jitter = 0.02, by
 function network.slow_link(options)
   options = args.copy(options or {})
   args.warn_of_nil_field("network.slow_link", options)
-  if not (options.from or options.to or options.nodes or options.between) then options.nodes = "follower" end
+  if not (options.from or options.to or options.between) then
+    options.nodes = options.nodes or lib.default_role "follower"
+  end
   return slow(options)
 end
 

@@ -156,7 +156,7 @@ function partition.ring(options)
     if n == 3 then
       local found, is_guess = lib.await_leader(cluster, lib.shows_no_roles(cluster) and 0 or 5)
       local leader = found or order[1]
-      if is_guess or not found then lib.report_no_leader(cluster, "leader", { leader }) end -- it is a ring all the same
+      if is_guess or not found then lib.report_no_leader(cluster, "leader", { leader }, true) end -- still a ring
       lib.both_ways({ leader }, { choose(cluster:without(leader)) }, links)
     end
     local reach = cluster.majority // 2 -- neighbours on each side; with the node itself, a majority
@@ -182,7 +182,7 @@ function partition.bridge(who, options)
   lib.check_who(who)
   return cut("partition bridge", options_of("bridge", options), function(cluster)
     if cluster.size < 3 then return lib.misfit("partition.bridge: at least three nodes are needed") end
-    local bridge = cluster:pick(who or "follower")[1]
+    local bridge = cluster:pick(who or lib.default_role "follower")[1]
     local order = shuffle(cluster:without(bridge))
     local half = #order // 2
     local a = cluster:pick(table.pack(table.unpack(order, 1, half)))
@@ -201,7 +201,7 @@ function partition.one_way(from, to, options)
   lib.check_who(from)
   lib.check_who(to)
   return cut("one-way cut", options_of("one_way", options), function(cluster)
-    local senders = cluster:pick(from or "leader")
+    local senders = cluster:pick(from or lib.default_role "leader")
     if #senders == cluster.size and not to then
       return lib.misfit("partition.one_way: all nodes are senders; at least one must be left to receive")
     end
@@ -221,7 +221,7 @@ function partition.link(from, to, options)
   lib.check_who(from)
   lib.check_who(to)
   return cut("link cut", options_of("link", options), function(cluster)
-    local a = cluster:pick(from or "leader")
+    local a = cluster:pick(from or lib.default_role "leader")
     if #cluster:without(a) == 0 then return lib.misfit("partition.link: all nodes are at one end of the link") end
     local b = to and to ~= "random" and cluster:pick(to) or other_end(cluster, from, a)
     local links = lib.both_ways(lib.widen(cluster, from, a), lib.widen(cluster, to, b))

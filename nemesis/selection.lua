@@ -170,12 +170,19 @@ local function why_no_leader(group)
     return "no node reported its role; a target file reports it with `leader` or `status`, and a node program with "
       .. "the setting leader_sends"
   end
-  return "there was no leader for 5 s"
+  return (group.scope and group.scope.name .. " had" or "there was") .. " no leader for 5 s"
 end
 
+local by_default = {} -- the coroutines that are selecting a role which the scenario has not asked for
+
+-- Returns the nodes of which one must lead at some time in the run, or else the selection has tested nothing.
+local function must_have_leader(group) return not by_default[coroutine.running()] and group.nodes end
+
 -- Tells the result that these nodes got a role although harrow knew no leader.
-local function report_no_leader(cluster, role, nodes)
-  core.fallback(('taken as "%s", because %s'):format(role, why_no_leader(group_of(cluster))), nodes, "no leader")
+local function report_no_leader(cluster, role, nodes, is_default)
+  local group = group_of(cluster)
+  core.fallback(('taken as "%s", because %s'):format(role, why_no_leader(group)), nodes, "no leader",
+    not is_default and must_have_leader(group))
 end
 
 -- Tells the result what harrow has guessed in giving these nodes a role, and returns them. Each selection by role ends
@@ -279,9 +286,13 @@ end
 -- Also returns whether the leader may be among them. During an election, it cannot.
 local function find_followers(cluster)
   local group, several = group_of(cluster), shard_leaders(cluster)
-  if several and #several < group.size then return group:without(several) end
+  if several and several[1] and #several < group.size then return group:without(several) end
   local leader, is_guess = find_leader(group)
-  return group:without(leader), is_guess or not leader and not core.reports_roles(group.nodes)
+  local is_election = not leader and core.reports_roles(group.nodes)
+  if is_election then
+    core.fallback("harrow took every node for a follower", nil, "election", must_have_leader(group))
+  end
+  return group:without(leader), is_guess or not (leader or is_election)
 end
 
 --| @function Cluster:followers() -> integer[]
@@ -543,6 +554,17 @@ local function check_who(who)
   return who
 end
 
+-- Returns a selection for a fault that prefers this role, but is also right on any other node.
+local function default_role(role)
+  check_who(role)
+  return function(cluster)
+    by_default[coroutine.running()] = true
+    local nodes = cluster:pick(role)
+    by_default[coroutine.running()] = nil
+    return nodes
+  end
+end
+
 -- Returns the list with numbers in place of its names.
 local function numbered(list)
   local nodes = {}
@@ -602,7 +624,7 @@ return {
   Cluster = Cluster, new = new, objects = objects, orphans = orphans, all_places = all_places, voters = voters,
   everyone = everyone, widen = widen, group_of = group_of, check_who = check_who, numbered = numbered,
   follow_members = follow_members, add_spares = add_spares, await_leader = await_leader, report_role = report_role,
-  report_no_leader = report_no_leader, shows_no_roles = shows_no_roles,
+  report_no_leader = report_no_leader, shows_no_roles = shows_no_roles, default_role = default_role,
   members_can_change = function() return changing end,
   has_services = function() return has_services end,
   founders = function() return founders end,

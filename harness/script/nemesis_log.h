@@ -41,15 +41,18 @@ enum fallback_kind {
     FALLBACK_NOTE,
     FALLBACK_NO_LEADER, /* harrow knew no leader among the nodes that were meant */
     FALLBACK_BLIND,     /* it did not even know which nodes were meant, so the fault may have tested nothing */
+    FALLBACK_ELECTION,  /* all nodes counted as followers, which is worth a word only if none has ever led */
 };
 
 struct fallback { /* something that harrow guessed or could not do when it selected nodes or applied a fault */
     const char *text;
     uint32_t nodes; /* those that it concerned, in the whole run; may be 0 */
     uint8_t kind;   /* enum fallback_kind */
+    uint32_t among; /* if the scenario asked for a role: the nodes whose leader harrow looked for */
 };
 
 struct nemesis_log {
+    bool is_built_in; /* the scenario is a shipped one */
     struct nemesis_record *nemeses;
     struct started_fault *faults;
     struct nemesis_step *steps;

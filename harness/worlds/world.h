@@ -238,6 +238,8 @@ struct world_ops {
     /* Asks the leader to hand over to a node. False if there is no leader or the target cannot transfer. */
     bool (*transfer)(struct world *w, uint8_t to);
     struct node_status (*node_status)(const struct world *w, uint8_t node);
+    /* Only for third-party nodes. Returns why a node that is up did not say that it leads, or "". */
+    struct error (*role_error)(const struct world *w, uint8_t node);
     /* Returns the mask of the nodes to which this one has opened a connection or sent a datagram. May be NULL. */
     uint32_t (*callees)(const struct world *w, uint8_t node);
     void (*counters)(const struct world *w, struct world_counters *out);

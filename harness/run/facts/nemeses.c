@@ -2,6 +2,25 @@
 #include "harness/run/facts/collect.h"
 #include "harness/run/facts/store.h"
 
+static void collect_leaders(const struct runner *r, struct facts *f) {
+    struct nemesis_facts *n = &f->nemeses;
+    uint32_t among = 0, led = 0;
+    for (size_t i = 0; i < n->log.fallbacks_count; i++) among |= n->log.fallbacks[i].among;
+    for (size_t i = 0; i < f->service.roles_count; i++)
+        if (f->service.roles[i].role == ROLE_LEADER) led |= 1u << f->service.roles[i].node;
+
+    n->reporting_roles = r->seen.roles.telling;
+    EACH_PLACE(node, among & ~led) {
+        const struct shape_group *group = group_of_node(&r->declared.shape, node);
+        if (n->leaderless || (group && group->leaders == LEADERS_NONE)) continue;
+        n->never_led |= 1u << node;
+        struct error e = r->world->ops->role_error(r->world, (uint8_t)node);
+        if (!*e.text) continue;
+        n->reporting_roles |= 1u << node;
+        n->role_error = arena_copy(&f->arena, e.text, strlen(e.text) + 1);
+    }
+}
+
 void collect_nemeses(const struct runner *r, struct facts *f) {
     const struct target *t = r->target;
     bool has_invariants = r->options->invariants && t->runs_in_process && !r->world->real_time;
@@ -23,6 +42,7 @@ void collect_nemeses(const struct runner *r, struct facts *f) {
                                         .names_no_leader = t->text.size && !target_names_leader(t),
                                         .leaderless = shape_has_no_leader(&r->declared.shape),
                                         .target = t->title};
+    if (!t->transparent) collect_leaders(r, f);
 }
 
 static const struct field nemesis_fields[] = {
@@ -58,6 +78,7 @@ static const struct field fallback_fields[] = {
     {FIELD(fallback, text, AS_STRING)},
     {FIELD(fallback, nodes, AS_NODES)},
     {FIELD(fallback, kind, AS_INTEGER)},
+    {FIELD(fallback, among, AS_NODES)},
     {0},
 };
 static const struct field log_fields[] = {
@@ -67,6 +88,7 @@ static const struct field log_fields[] = {
     {FIELD_LIST(nemesis_log, expectations, expectations_count, AS_OBJECT), expectation_fields},
     {FIELD_LIST(nemesis_log, failures, failures_count, AS_OBJECT), failure_fields},
     {FIELD_LIST(nemesis_log, fallbacks, fallbacks_count, AS_OBJECT), fallback_fields},
+    {FIELD(nemesis_log, is_built_in, AS_FLAG)},
     {FIELD(nemesis_log, parts_waiting, AS_INTEGER)},
     {FIELD(nemesis_log, unused_count, AS_INTEGER)},
     {FIELD(nemesis_log, unused, AS_STRING)},
@@ -78,6 +100,9 @@ const struct field nemesis_facts_fields[] = {
     {FIELD(nemesis_facts, dead, AS_NODES)},
     {FIELD(nemesis_facts, twinned, AS_NODES)},
     {FIELD(nemesis_facts, proven_twins, AS_NODES)},
+    {FIELD(nemesis_facts, never_led, AS_NODES)},
+    {FIELD(nemesis_facts, reporting_roles, AS_NODES)},
+    {FIELD(nemesis_facts, role_error, AS_STRING)},
     {FIELD(nemesis_facts, drawn, AS_FLAG)},
     {FIELD(nemesis_facts, optional, AS_INTEGER)},
     {FIELD(nemesis_facts, lists_operations, AS_FLAG)},

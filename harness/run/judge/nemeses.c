@@ -266,13 +266,23 @@ static void judge_twins(struct judgement *j) {
         detail_append(&j->out, "without any measurable effect: the twin of %s", node_names_of(idle).text);
 }
 
+/* Shipped and generated scenarios are meant for any target, so a random node will do if it reports no roles. */
+static bool never_knew_leader(const struct nemesis_facts *n, const struct fallback *x) {
+    bool is_for_any_target = n->log.is_built_in || n->drawn || n->optional;
+    return mask_count(x->among) > 1 && !(x->among & ~n->never_led) &&
+           (!is_for_any_target || x->among & n->reporting_roles);
+}
+
 static void judge_selections(struct judgement *j) {
-    const struct nemesis_log *log = &j->facts->nemeses.log;
-    for (size_t i = 0; i < log->fallbacks_count; i++) {
-        if (log->fallbacks[i].kind != FALLBACK_BLIND) continue;
+    const struct nemesis_facts *n = &j->facts->nemeses;
+    for (size_t i = 0; i < n->log.fallbacks_count; i++) {
+        bool is_blind = n->log.fallbacks[i].kind == FALLBACK_BLIND;
+        if (!is_blind && !never_knew_leader(n, &n->log.fallbacks[i])) continue;
+        const char *why = is_blind ? "a role may have selected the wrong nodes" : "harrow never learned who leads";
         result_exercise(&j->out, "the nodes that a role selects", false);
-        if (is_first_miss(j, "a role may have selected the wrong nodes"))
-            detail_append(&j->out, "a role may have selected the wrong nodes");
+        if (!is_first_miss(j, why)) continue;
+        detail_append(&j->out, "%s", why);
+        if (!is_blind && n->role_error) detail_append(&j->out, " (last error: %s)", n->role_error);
     }
 }
 
@@ -281,6 +291,7 @@ static void name_fallbacks(struct judgement *j) {
     for (size_t i = 0; i < n->log.fallbacks_count; i++) {
         const struct fallback *x = &n->log.fallbacks[i];
         if (x->kind == FALLBACK_NO_LEADER && n->leaderless) continue;
+        if (x->kind == FALLBACK_ELECTION && !never_knew_leader(n, x)) continue;
         result_caveat(&j->out, "%s%s%s", node_names_of(x->nodes).text, x->nodes ? ": " : "", x->text);
     }
 }
@@ -354,6 +365,7 @@ static void name_unused_faults(struct judgement *j) {
  *| - Each nemesis that has faults had an effect, completed a step, or asked for a leadership transfer.
  *| - Each node that had a twin had one with an effect. One twin is no evidence for another.
  *| - harrow knew [which service](applications.md#leaders-among-services) a role such as `"leader"` refers to.
+ *| - If the scenario selects leaders or followers among several nodes, harrow saw one of them lead at some time.
  *| - Some fault was tested. This is required if the history contains any fault, or if the scenario has a nemesis and
  *|   no expectation was stated.
  *|
@@ -378,7 +390,10 @@ static void name_unused_faults(struct judgement *j) {
  *| - In a scenario that a hunt has generated, a nemesis without an effect is only reported as left out.
  *| - The same holds for a nemesis of [`anything {}`](hunts.md#generated-faults). Its faults belong to no kind if they
  *|   had no effect.
- *| - In both cases, a twin without an effect is only reported. */
+ *| - In both cases, a twin without an effect is only reported.
+ *| - No leader is required if the `shape` says that there is none, or if a role is only the default of a fault, as in
+ *|   `partition.bridge()`. Shipped and generated scenarios, and those with `anything {}`, require one only if the
+ *|   target reports roles. */
 struct check_result faults_check(const struct facts *f) {
     struct judgement j = {f, xcalloc(f->history->faults_count + 1u, sizeof *j.tests),
                           xcalloc(f->history->faults_count + 1u, sizeof *j.is_reason),

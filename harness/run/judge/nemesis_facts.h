@@ -12,6 +12,8 @@ struct nemesis_facts {
     uint32_t dead; /* the nodes that are destroyed for good */
     /* The nodes that have had a twin, and those of them whose twin has become ready and sent something. */
     uint32_t twinned, proven_twins;
+    uint32_t never_led; /* third-party nodes that harrow never saw leading, unless the shape says that none leads */
+    uint32_t reporting_roles; /* the nodes that have reported a role, or for which the question has failed */
 
     bool drawn;            /* a hunt has drawn the scenario */
     uint32_t optional;     /* how many of the last nemeses come from anything {} */
@@ -28,6 +30,7 @@ struct nemesis_facts {
     bool workload_ended;     /* the workload ended before the scenario's time */
     bool names_no_leader;    /* the target file has neither `leader` nor `status` */
     bool leaderless;         /* its shape says that no node leads */
+    const char *role_error;  /* the last error in asking the nodes of a fallback for their roles, or NULL */
     const char *target;      /* its title */
     const char *idle_remark; /* only in runs without log.fallbacks: why a fault had no effect; may be NULL */
 };

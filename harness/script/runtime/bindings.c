@@ -356,12 +356,17 @@ static int core_warn(lua_State *L) {
     return 0;
 }
 
-/* fallback(text, nodes?, kind?): tells the `faults` check what harrow has guessed, or could not do. */
+/* fallback(text, nodes?, kind?, among?): tells the `faults` check what harrow has guessed, or could not do. */
 static int core_fallback(lua_State *L) {
-    static const char *const kinds[] = {
-        [FALLBACK_NOTE] = "note", [FALLBACK_NO_LEADER] = "no leader", [FALLBACK_BLIND] = "blind", NULL};
+    static const char *const kinds[] = {[FALLBACK_NOTE] = "note",
+                                        [FALLBACK_NO_LEADER] = "no leader",
+                                        [FALLBACK_BLIND] = "blind",
+                                        [FALLBACK_ELECTION] = "election",
+                                        NULL};
     struct script *s = script_of(L);
     struct fallback fallback = {luaL_checkstring(L, 1), .kind = (uint8_t)luaL_checkoption(L, 3, "note", kinds)};
+    lua_settop(L, 4);
+    if (lua_istable(L, 4)) fallback.among = pop_endpoint_mask(&(struct fields){.L = L}, "nodes", NODES_MAX);
     lua_settop(L, 2);
     if (lua_istable(L, 2)) fallback.nodes = pop_endpoint_mask(&(struct fields){.L = L}, "nodes", NODES_MAX);
     script_note_fallback(s, fallback);

@@ -8,6 +8,7 @@
 void nemesis_log_start(lua_State *L) {
     struct script *s = script_of(L);
     struct nemesis_log *all = &s->log.all;
+    all->is_built_in = s->built_in;
     all->nemeses_count = s->scenario.nemeses;
     all->nemeses = arena_alloc(&s->arena, (all->nemeses_count + 1) * sizeof *all->nemeses);
     s->log.declared = arena_alloc(&s->arena, (all->nemeses_count + 1) * sizeof *s->log.declared);
@@ -89,9 +90,10 @@ void script_note_fallback(struct script *s, struct fallback fallback) {
     for (size_t i = 0; i < all->fallbacks_count; i++) {
         if (strcmp(all->fallbacks[i].text, fallback.text) == 0) {
             all->fallbacks[i].nodes |= fallback.nodes;
+            all->fallbacks[i].among |= fallback.among;
             return;
         }
-        if (i + 1 == FALLBACKS_MAX && fallback.kind != FALLBACK_BLIND)
+        if (i + 1 == FALLBACKS_MAX && fallback.kind != FALLBACK_BLIND && !fallback.among)
             fallback = (struct fallback){"there are more such notes"};
     }
     fallback.text = script_keep(s, fallback.text);

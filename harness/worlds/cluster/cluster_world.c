@@ -181,6 +181,10 @@ static struct node_status node_status(const struct world *w, uint8_t node) {
     return status;
 }
 
+static struct error role_error(const struct world *w, uint8_t node) {
+    return node_status(w, node).up ? cluster_of(w)->driver->report(cluster_of(w), node).error : (struct error){""};
+}
+
 static uint32_t callees_of(const struct world *w, uint8_t node) {
     const struct host *h = cluster_of(w)->host;
     return h->ops->callees ? h->ops->callees(h, node) : 0;
@@ -273,6 +277,7 @@ static const struct world_ops cluster_ops = {
     .leader = current_leader,
     .transfer = transfer_leadership,
     .node_status = node_status,
+    .role_error = role_error,
     .callees = callees_of,
     .counters = read_counters,
     .violation = first_violation,

@@ -472,6 +472,7 @@ static void add_named_role(const struct third_party_pool *p, uint32_t node, stru
     if (out->role != ROLE_LEADER) out->role_from_ns = MAX(out->role_from_ns, p->pollers[node].named_ns);
     if (leads) out->role = ROLE_LEADER;
     out->has_role = true;
+    if (out->ready && !*out->error.text) out->error = named->error;
 }
 
 uint32_t third_party_group(struct third_party_pool *p, uint32_t node) {

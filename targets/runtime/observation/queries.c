@@ -103,7 +103,9 @@ void status_check_names(const struct schema_reader *r) {
 
 void status_query(lua_State *L, uint32_t node, struct third_party_node_state *out, struct state_report *report) {
     state_of(L)->broken = false;
-    state_call(L, "status", node, 1);
+    state_call(L, "status", node, 2);
+    if (out->ready && lua_type(L, -1) == LUA_TSTRING) out->error = reason_on_top(L);
+    lua_pop(L, 1);
     out->role_seen = lua_istable(L, -1) || !state_of(L)->broken; /* nil after an answer: it serves in no role */
     if (!lua_istable(L, -1)) return;
     int result = lua_gettop(L);

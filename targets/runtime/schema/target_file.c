@@ -241,7 +241,8 @@ const struct schema_field target_fields[] = {
      *|
      *| If a node is unreachable, `status` can raise an error or return nil. harrow then records `no-answer` in the
      *| history, and treats the node's role as unknown until the node answers again. If `status` returns nil although
-     *| its request got an answer, harrow concludes that the node has no role.
+     *| its request got an answer, harrow concludes that the node has no role. A second result can give the reason,
+     *| which harrow shows if it never finds a leader.
      *|
      *| The `lag`, `catches_up` and `recovers` checks find a lagging replica by comparing the `applied` indices that
      *| `status` reports. They compare two nodes only if both have the same [kind](target-file.md#kinds-of-nodes) and

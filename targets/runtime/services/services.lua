@@ -116,6 +116,11 @@ local function port_check(port)
   end
 end
 
+local function describe_exit(command, status, output)
+  local last_line = output:sub(-200):match("([^\n]*%S)%s*$")
+  return ("%s exited with status %d%s"):format(command, status, last_line and ": " .. last_line or "")
+end
+
 local function command_check(argv, image)
   local failed_at
   return function(cluster, node)
@@ -123,9 +128,7 @@ local function command_check(argv, image)
     local status, output, errors = process.run(resolve_paths(cluster, argv, image), { node = node })
     failed_at = status ~= 0 and os.clock() or nil
     if not status then return false, "its health check gave no result: " .. output end
-    local last_line = (output .. errors):sub(-200):match("([^\n]*%S)%s*$")
-    return status == 0,
-      ("its health check exited with status %d%s"):format(status, last_line and ": " .. last_line or "")
+    return status == 0, describe_exit("its health check", status, output .. errors)
   end
 end
 
@@ -135,9 +138,11 @@ local function leader_check(argv, image)
   return function(cluster, node)
     if asked_at then os.sleep(math.max(0.001, asked_at + RETRY_SECONDS - os.clock())) end
     asked_at = os.clock()
-    local status = process.run(resolve_paths(cluster, argv, image), { node = node })
-    if status == 126 or status == 127 then return nil end -- the command could not start, so it says nothing
-    return status and { role = status == 0 and "leader" or "follower" }
+    local status, output, errors = process.run(resolve_paths(cluster, argv, image), { node = node })
+    if not status then return nil, "the `leader` command gave no result: " .. output end
+    if status == 0 then return { role = "leader" } end
+    local has_started = status ~= 126 and status ~= 127 -- otherwise it says nothing about the role
+    return has_started and { role = "follower" } or nil, describe_exit("the `leader` command", status, output .. errors)
   end
 end
 

@@ -114,8 +114,11 @@ static void draw_steps(const struct drawn_facts *d, struct nemesis_log *log) {
 static void draw_fallbacks(const struct drawn_facts *d, struct nemesis_facts *n) {
     DRAWN_ARRAY(d, n->log.fallbacks);
     while (n->log.fallbacks_count < 2 && one_in(d->r, 4))
-        n->log.fallbacks[n->log.fallbacks_count++] =
-            (struct fallback){"a guess", drawn_nodes(d, 2), (uint8_t)draw_between(d->r, FALLBACK_NOTE, FALLBACK_BLIND)};
+        n->log.fallbacks[n->log.fallbacks_count++] = (struct fallback){
+            "a guess", drawn_nodes(d, 2), (uint8_t)prng_below(d->r, FALLBACK_ELECTION + 1), drawn_nodes(d, 2)};
+    n->log.is_built_in = one_in(d->r, 2);
+    n->never_led = one_in(d->r, 2) ? first_nodes(NODES_MAX) : drawn_nodes(d, 2);
+    n->reporting_roles = drawn_nodes(d, 4);
     n->leaderless = one_in(d->r, 4);
     n->twinned = one_in(d->r, 4) ? drawn_nodes(d, 2) : 0;
     n->proven_twins = n->twinned & ~drawn_nodes(d, 4);
@@ -252,13 +255,24 @@ static bool nemesis_did_its_part(const struct facts *f, uint32_t nemesis) {
     return acted || !has_faults || f->nemeses.drawn;
 }
 
+static bool missed_leader(const struct facts *f, const struct fallback *x) {
+    uint32_t size = 0;
+    bool is_required = !f->nemeses.log.is_built_in && !f->nemeses.drawn && !f->nemeses.optional;
+    EACH_PLACE(node, x->among) {
+        if (!in_mask(f->nemeses.never_led, node)) return false;
+        is_required |= in_mask(f->nemeses.reporting_roles, node);
+        size++;
+    }
+    return size > 1 && is_required;
+}
+
 static struct judgement faults(const struct facts *f) {
     const struct history *h = f->history;
     const struct nemesis_log *log = &f->nemeses.log;
     for (uint32_t nemesis = 0; nemesis < log->nemeses_count; nemesis++)
         if (!nemesis_did_its_part(f, nemesis)) return JUDGED_AS(IS_NOT_EXERCISED);
     EACH_FACT(x, log->fallbacks)
-        if (x->kind == FALLBACK_BLIND) return JUDGED_AS(IS_NOT_EXERCISED);
+        if (x->kind == FALLBACK_BLIND || missed_leader(f, x)) return JUDGED_AS(IS_NOT_EXERCISED);
     for (uint32_t node = 0; node < f->nodes && !f->nemeses.drawn; node++)
         if (in_mask(f->nemeses.twinned, node) && !in_mask(f->nemeses.proven_twins, node))
             return JUDGED_AS(IS_NOT_EXERCISED);
