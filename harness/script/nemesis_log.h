@@ -52,7 +52,6 @@ struct fallback { /* something that harrow guessed or could not do when it selec
 };
 
 struct nemesis_log {
-    bool is_built_in; /* the scenario is a shipped one */
     struct nemesis_record *nemeses;
     struct started_fault *faults;
     struct nemesis_step *steps;

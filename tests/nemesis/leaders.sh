@@ -39,14 +39,8 @@ scenario 'c:during(process.kill("leader"), 1) c:during(process.kill("followers")
 try ./plain.lua s.lua --json
 expect_says "a target without roles has a note for each role" "$(jq -r '.checks[].detail' out.txt)" \
     '; n.: taken as "leader", because harrow knows no leader; add .leader.*; n1 n2 n3.*: taken as "followers"'
-expect_same "and is not exercised" "2 unknown" "$status $(field verdict <out.txt)"
-expect_same_again "and so is the stored run"
-try ./plain.lua leader-kill --time 15 --set rate=50
-expect_says "a shipped scenario is content with a random node" "$out" 'faults +valid .*taken as "leader"'
-echo 'return { time = 9, min_ops = 1, workload = register { rate = 5, mix = { read = 1 } }, nemesis = function(c)
-  c:during(partition.bridge(), 0.1) c:during(network.slow_link(), 0.1) c:during(partition.link(), 0.1) end }' >any.lua
-try ./plain.lua any.lua
-expect_none "and so is a fault whose role is only its default" "$(grep 'never learned' out.txt || true)"
+expect_says "which suites show, too" "$status $(jq -c '[.notes[].id]' out.txt)" '^0 .*target/guessed-role'
+expect_same_again "and so has the stored run"
 sed 's/^return/target.shape = { leaders = "none" } return/' plain.lua >leaderless.lua
 try ./leaderless.lua
 expect_said "but not if it says that it has no leader" 0 'every kind took effect$'
@@ -80,8 +74,8 @@ services unnamed.lua ''
 experiment '' && try ./unnamed.lua e.lua
 expect_said "an experiment must say which services have the role" 254 'e.yaml:3: .*cannot tell which service'
 experiment 'app: store' && try ./unnamed.lua e.lua
-expect_said "a label does that" 2 \
-    'faults +unknown .*; store-.: taken as "leader", because .* no leader of store-1, store-2'
+expect_said "a label does that" 0 \
+    'faults +valid .*; store-.: taken as "leader", because .* no leader of store-1, store-2'
 for role in leader leaders follower followers; do
     echo "return { nemesis = every { fault = process.kill('$role') } }" >s.lua
     expect_refused "so must a scenario with $role" "s.lua:1: .*which service \"$role\"" \
@@ -95,8 +89,7 @@ try ./unnamed.lua
 expect_said "once the run has begun, it is unknown" 2 'faults +unknown .*; web-.: taken as "leader", but .*give each'
 services pair.lua '' 1
 try ./pair.lua
-expect_said "the only possible cluster is taken" 2 \
-    'faults +unknown +harrow never learned.*; web-.: taken as "leader", because'
+expect_said "the only possible cluster gets a note" 0 'faults +valid .*; web-.: taken as "leader", because'
 services pair.lua 'leader = function() return 1 end' 1
 try ./pair.lua
 expect_said "but not beside a node that leads" 2 'may have selected the wrong nodes'
@@ -145,6 +138,9 @@ done
 services raises.lua 'leader = function() error "no such table" end'
 try ./raises.lua
 expect_said "nor is a function that always fails" 2 'never learned who leads .*no such table'
+scenario 'c:during(partition.bridge(), 0.1) c:during(network.slow_link(), 0.1) c:during(partition.link(), 0.1)' 20
+try ./wrong.lua s.lua
+expect_none "a fault whose role is only its default needs no leader" "$(grep 'never learned' out.txt || true)"
 services late.lua 'status = function(_, node)
   return { role = node.name == "store-1" and os.clock() > 9 and "leader" or "follower" } end'
 scenario 'c:during(process.kill("follower"), 0.5) c:during(process.kill("leader"), 0.5)' 12

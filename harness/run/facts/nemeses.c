@@ -88,7 +88,6 @@ static const struct field log_fields[] = {
     {FIELD_LIST(nemesis_log, expectations, expectations_count, AS_OBJECT), expectation_fields},
     {FIELD_LIST(nemesis_log, failures, failures_count, AS_OBJECT), failure_fields},
     {FIELD_LIST(nemesis_log, fallbacks, fallbacks_count, AS_OBJECT), fallback_fields},
-    {FIELD(nemesis_log, is_built_in, AS_FLAG)},
     {FIELD(nemesis_log, parts_waiting, AS_INTEGER)},
     {FIELD(nemesis_log, unused_count, AS_INTEGER)},
     {FIELD(nemesis_log, unused, AS_STRING)},

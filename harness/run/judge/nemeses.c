@@ -266,11 +266,13 @@ static void judge_twins(struct judgement *j) {
         detail_append(&j->out, "without any measurable effect: the twin of %s", node_names_of(idle).text);
 }
 
-/* Shipped and generated scenarios are meant for any target, so a random node will do if it reports no roles. */
+static bool never_saw_leader(const struct nemesis_facts *n, const struct fallback *x) {
+    return mask_count(x->among) > 1 && !(x->among & ~n->never_led);
+}
+
+/* For a target that has no way to report roles, a random node is what the manual promises. */
 static bool never_knew_leader(const struct nemesis_facts *n, const struct fallback *x) {
-    bool is_for_any_target = n->log.is_built_in || n->drawn || n->optional;
-    return mask_count(x->among) > 1 && !(x->among & ~n->never_led) &&
-           (!is_for_any_target || x->among & n->reporting_roles);
+    return never_saw_leader(n, x) && x->among & n->reporting_roles;
 }
 
 static void judge_selections(struct judgement *j) {
@@ -292,7 +294,11 @@ static void name_fallbacks(struct judgement *j) {
         const struct fallback *x = &n->log.fallbacks[i];
         if (x->kind == FALLBACK_NO_LEADER && n->leaderless) continue;
         if (x->kind == FALLBACK_ELECTION && !never_knew_leader(n, x)) continue;
-        result_caveat(&j->out, "%s%s%s", node_names_of(x->nodes).text, x->nodes ? ": " : "", x->text);
+        const char *colon = x->nodes ? ": " : "";
+        if (never_saw_leader(n, x))
+            result_note(&j->out, NOTE_GUESSED_ROLE, "%s%s%s", node_names_of(x->nodes).text, colon, x->text);
+        else
+            result_caveat(&j->out, "%s%s%s", node_names_of(x->nodes).text, colon, x->text);
     }
 }
 
@@ -392,8 +398,7 @@ static void name_unused_faults(struct judgement *j) {
  *|   had no effect.
  *| - In both cases, a twin without an effect is only reported.
  *| - No leader is required if the `shape` says that there is none, or if a role is only the default of a fault, as in
- *|   `partition.bridge()`. Shipped and generated scenarios, and those with `anything {}`, require one only if the
- *|   target reports roles. */
+ *|   `partition.bridge()`. Nor is one required of a target without `leader` or `status`, but the run gets a note. */
 struct check_result faults_check(const struct facts *f) {
     struct judgement j = {f, xcalloc(f->history->faults_count + 1u, sizeof *j.tests),
                           xcalloc(f->history->faults_count + 1u, sizeof *j.is_reason),

@@ -8,7 +8,6 @@
 void nemesis_log_start(lua_State *L) {
     struct script *s = script_of(L);
     struct nemesis_log *all = &s->log.all;
-    all->is_built_in = s->built_in;
     all->nemeses_count = s->scenario.nemeses;
     all->nemeses = arena_alloc(&s->arena, (all->nemeses_count + 1) * sizeof *all->nemeses);
     s->log.declared = arena_alloc(&s->arena, (all->nemeses_count + 1) * sizeof *s->log.declared);
