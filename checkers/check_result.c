@@ -95,11 +95,9 @@ void result_note(struct check_result *out, enum note_kind kind, const char *form
     free(clause);
 }
 
-void result_anomaly(struct check_result *out, const char *format, ...) {
-    va_list args;
-    va_start(args, format);
-    vsnprintf(out->anomaly, sizeof out->anomaly, format, args);
-    va_end(args);
+void result_cause(struct check_result *out, enum cause_kind kind, const char *detail) {
+    format_cause(out->cause, sizeof out->cause, "%s%s%s", cause_rows[kind].id, *detail ? ": " : "", detail);
+    snprintf(out->anomaly, sizeof out->anomaly, "%.*s", (int)ANOMALY_BYTES - 1, cause_kind_wording(kind, detail).text);
 }
 
 void result_mark_table(struct check_result *out, const struct buffer *text) {
@@ -111,10 +109,6 @@ void result_period(struct check_result *out, uint64_t from_ns, uint64_t to_ns) {
     out->has_period = true;
     out->from_ns = from_ns;
     out->to_ns = to_ns;
-}
-
-const char *article_for(const char *noun) {
-    return *noun && strchr("aeiou", *noun) ? "an" : "a";
 }
 
 void result_judged(struct check_result *out, uint64_t count, const char *what) {

@@ -31,6 +31,7 @@
  * the parts of a history in the search for a counterexample. checker_check then applies result_require_evidence. */
 #pragma once
 
+#include "base/causes.h"
 #include "base/notes.h"
 #include "checkers/model_options.h"
 #include "history/diagnosis.h"
@@ -128,9 +129,6 @@ enum awaited {
     AWAITED_KINDS
 };
 
-#define ANOMALY_BYTES 232u                /* enough for the place of a crash, its caller and its assertion */
-#define CAUSE_BYTES (ANOMALY_BYTES + 24u) /* the name of a check, and its anomaly */
-
 struct check_result { /* every check initialises this itself */
     char *name;       /* "linearizable", "append", ...; owned */
     enum verdict verdict;
@@ -146,8 +144,9 @@ struct check_result { /* every check initialises this itself */
     uint32_t *ops;
     uint32_t ops_count;
     bool maybe_fewer;
-    char anomaly[ANOMALY_BYTES]; /* for an invalid verdict: the worst kind of violation, in words; may be "" */
-    char crash[CAUSE_BYTES];     /* if the anomaly is a crash: its cause, which other checks may share; else "" */
+    char cause[CAUSE_BYTES];     /* for an invalid verdict: the id of its cause, after the slash; may be "" */
+    char anomaly[ANOMALY_BYTES]; /* the wording of that; runs of earlier releases have stored only this */
+    char crash[CAUSE_BYTES];     /* for a crash: an id with its check, which other checks may share; else "" */
     uint32_t violations;         /* for an invalid verdict: a bit for each kind of violation, the worst lowest */
     struct picture *picture;     /* for an invalid verdict; may be NULL; owned */
     uint64_t judged;             /* the evidence for a valid verdict */
@@ -206,10 +205,9 @@ void result_require_reads(const struct history *h, const struct check_options *o
 void result_caveat(struct check_result *out, const char *format, ...) PRINTF_LIKE(2, 3);
 /* The same, for a clause that suites and hunts must show, too. */
 void result_note(struct check_result *out, enum note_kind kind, const char *format, ...) PRINTF_LIKE(3, 4);
-/* Names the kind of violation: "a watch missed a deletion". Hunts group failures by it, and shrinking keeps it, so it
- * must not contain keys, values, nodes or times. */
-void result_anomaly(struct check_result *out, const char *format, ...) PRINTF_LIKE(2, 3);
-const char *article_for(const char *noun); /* "a" or "an" */
+/* Names the kind of violation. Hunts group failures by it, and shrinking keeps it. So the detail, which is "" for most
+ * kinds, must not contain keys, values, nodes or times. It may be a part of out->anomaly. */
+void result_cause(struct check_result *out, enum cause_kind kind, const char *detail);
 /* Returns whether a part of a history has the worst violation of the whole, and none that the whole lacks. */
 bool violations_alike(uint32_t of_whole, uint32_t of_part);
 const char *verdict_name(enum verdict v);

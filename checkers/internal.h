@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "checkers/anomalies.h"
 #include "checkers/checkers.h"
 #include "history/lists.h"
 
@@ -119,7 +118,8 @@ before_function completes_before; /* for operations; the context is their histor
 
 void result_start(struct check_result *out, const char *name);
 struct rule_text {
-    const char *name, *anomaly; /* as the detail calls the rule, and as result_anomaly describes its violation */
+    const char *name; /* as the detail calls the rule */
+    enum cause_kind cause;
 };
 void result_set(struct check_result *out, enum verdict v, const char *format, ...) PRINTF_LIKE(3, 4);
 void result_set_valid(struct check_result *out, struct judged evidence, const char *format, ...) PRINTF_LIKE(3, 4);

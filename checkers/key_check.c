@@ -16,11 +16,11 @@ bool roles_cover(const struct history *h, const uint8_t roles[FUNCTIONS_MAX], st
     return history_has_success(h, out);
 }
 
-struct buffer *finding_start(struct finding *f, uint32_t violations, const char *anomaly, const uint32_t *ops,
+struct buffer *finding_start(struct finding *f, uint32_t violations, enum cause_kind cause, const uint32_t *ops,
                              size_t count) {
     finding_free(f);
     f->violations = violations;
-    f->anomaly = anomaly;
+    f->cause = cause;
     for (size_t i = 0; i < count; i++) finding_op(f, ops[i]);
     return &f->line;
 }
@@ -69,7 +69,7 @@ void finding_report(struct finding *f, const struct history *h, struct check_res
     struct buffer text = {0};
     result_set(out, VERDICT_INVALID, "%s", buffer_text(&f->line));
     out->violations = f->violations;
-    if (f->anomaly) result_anomaly(out, "%s", f->anomaly);
+    if (f->cause != CAUSE_FAILED) result_cause(out, f->cause, "");
     result_ops(out, f->ops, f->ops_count);
     buffer_printf(&text, "%s\n\n", buffer_text(&f->line));
     uint32_t shown = out->ops_count < OPS_SHOWN_MAX ? out->ops_count : OPS_SHOWN_MAX;

@@ -19,11 +19,11 @@ struct finding { /* a violation and its evidence; zero-initialise */
     uint32_t ops_count, ops_capacity;
     size_t noun_end;     /* in the line: where finding_name makes its noun plural */
     uint32_t violations; /* as in check_result */
-    const char *anomaly; /* a constant for result_anomaly; may be NULL */
-    uint64_t lost;       /* how many lost elements the line counts; key_check_all adds those of the other keys */
+    enum cause_kind cause;
+    uint64_t lost; /* how many lost elements the line counts; key_check_all adds those of the other keys */
 };
 /* Replaces the finding. Returns its line, for the caller to write. */
-struct buffer *finding_start(struct finding *f, uint32_t violations, const char *anomaly, const uint32_t *ops,
+struct buffer *finding_start(struct finding *f, uint32_t violations, enum cause_kind cause, const uint32_t *ops,
                              size_t count);
 void finding_op(struct finding *f, uint32_t op); /* ignores NONE */
 void finding_free(struct finding *f);

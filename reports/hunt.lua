@@ -47,6 +47,8 @@ local function remarks(coverage)
   })
 end
 
+function hunt.cause_text(group) return group.id and ("%s (%s)"):format(group.id, group.title) or group.name end
+
 function hunt.coverage(coverage)
   local programs = list.map(coverage.programs, function(p) return p.name .. ": reached " .. reached_text(p) end)
   return text.lines(list.map(list.flat { programs, remarks(coverage) }, function(line, i)
@@ -90,7 +92,7 @@ local function common_part(common)
 end
 
 local function bar_of(h, group)
-  return chart.bars({ { name = html.b(html.value(group.name)), value = group.count, marked = true,
+  return chart.bars({ { name = html.b(html.value(hunt.cause_text(group))), value = group.count, marked = true,
     text = text.plural(group.count, "seed") } }, h.seeds_run)
 end
 

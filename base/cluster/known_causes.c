@@ -4,6 +4,8 @@
 #include <ctype.h>
 #include <stdlib.h>
 
+#include "base/causes.h"
+
 /* Returns the size of a line number such as ":63" at this point of the text, or 0. It follows the name of a file. */
 static size_t line_number_size(const char *text, const char *at) {
     if (at == text || at[-1] == ' ' || *at != ':' || !isdigit((unsigned char)at[1])) return 0;
@@ -51,11 +53,16 @@ static bool entry_matches(const char *entry, const char *name) {
     return matches;
 }
 
-uint64_t known_causes_matching(const struct known_causes *known, const char *name, uint32_t location) {
+/* An entry matches an id only if it has the whole "CHECK/KIND". Otherwise "set/lost-element" would hide a failure of
+ * `g-set`, and an entry such as "stale" would hide more than it did before there were ids. */
+uint64_t known_causes_matching(const struct known_causes *known, const char *id, const char *name, uint32_t location) {
     uint64_t mask = 0;
     for (size_t i = 0; i < known->count && i < KNOWN_CAUSES_MAX; i++) {
         const struct known_cause *k = &known->items[i];
-        if (k->text && (!k->nodes || k->nodes == location) && entry_matches(k->text, name)) mask |= UINT64_C(1) << i;
+        if (!k->text || (k->nodes && k->nodes != location)) continue;
+        bool has_id = cause_is_named_in(id, k->text) && entry_matches(k->text, id);
+        if (has_id || entry_matches(k->text, cause_wording(id).text) || entry_matches(k->text, name))
+            mask |= UINT64_C(1) << i;
     }
     return mask;
 }

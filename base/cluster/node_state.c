@@ -107,21 +107,20 @@ const char *const state_field_names[STATE_FIELDS] = {
 /* The rules of Raft are from figures 2 and 3 and section 5.4.2 of Ongaro and Ousterhout, "In Search of an
  * Understandable Consensus Algorithm" (2014). */
 const struct log_rule_row log_rules[LOG_RULES] = {
-    [RULE_ONE_LEADER] = {"one_leader", "a term had two leaders", LEADERSHIP},
-    [RULE_MONOTONIC_TERM] = {"monotonic_term", "a node's term decreased", STATE_BIT(TERM)},
-    [RULE_MONOTONIC_APPLIED] = {"monotonic_applied", "a node's applied index decreased", STATE_BIT(APPLIED)},
-    [RULE_MONOTONIC_COMMIT] = {"monotonic_commit", "a node's commit index decreased", STATE_BIT(COMMIT)},
-    [RULE_COMMITTED_SURVIVE] = {"committed_survive", "a log lacks a committed entry", STATE_BIT(LAST),
+    [RULE_ONE_LEADER] = {"one_leader", CAUSE_TWO_LEADERS, LEADERSHIP},
+    [RULE_MONOTONIC_TERM] = {"monotonic_term", CAUSE_TERM_REGRESSION, STATE_BIT(TERM)},
+    [RULE_MONOTONIC_APPLIED] = {"monotonic_applied", CAUSE_APPLIED_REGRESSION, STATE_BIT(APPLIED)},
+    [RULE_MONOTONIC_COMMIT] = {"monotonic_commit", CAUSE_COMMIT_REGRESSION, STATE_BIT(COMMIT)},
+    [RULE_COMMITTED_SURVIVE] = {"committed_survive", CAUSE_LOST_ENTRY, STATE_BIT(LAST),
                                 STATE_BIT(COMMIT) | STATE_BIT(APPLIED)},
-    [RULE_ONE_VOTE] = {"one_vote", "a node voted twice in a term", STATE_BIT(TERM) | STATE_BIT(VOTE)},
-    [RULE_EQUAL_ENTRY_TERMS] = {"equal_entry_terms", "the terms of committed entries conflict", 0,
+    [RULE_ONE_VOTE] = {"one_vote", CAUSE_DOUBLE_VOTE, STATE_BIT(TERM) | STATE_BIT(VOTE)},
+    [RULE_EQUAL_ENTRY_TERMS] = {"equal_entry_terms", CAUSE_CONFLICTING_ENTRIES, 0,
                                 STATE_BIT(COMMIT_TERM) | STATE_BIT(APPLIED_TERM) | STATE_BIT(LAST_TERM)},
-    [RULE_EQUAL_HASHES] = {"equal_hashes", "an applied index had two hashes", STATE_BIT(APPLIED) | STATE_BIT(HASH)},
-    [RULE_OWN_TERM_COMMIT] = {"own_term_commit", "a leader committed an entry of an older term",
+    [RULE_EQUAL_HASHES] = {"equal_hashes", CAUSE_DIVERGENT_HASHES, STATE_BIT(APPLIED) | STATE_BIT(HASH)},
+    [RULE_OWN_TERM_COMMIT] = {"own_term_commit", CAUSE_OLD_TERM_COMMIT,
                               LEADERSHIP | STATE_BIT(COMMIT) | STATE_BIT(COMMIT_TERM)},
-    [RULE_MONOTONIC_MATCH] = {"monotonic_match", "a match index decreased", LEADERSHIP | STATE_BIT(MATCH)},
-    [RULE_NEXT_ABOVE_MATCH] = {"next_above_match", "a next index was not above its match index",
-                               LEADERSHIP | STATE_BIT(MATCH) | STATE_BIT(NEXT)},
+    [RULE_MONOTONIC_MATCH] = {"monotonic_match", CAUSE_MATCH_REGRESSION, LEADERSHIP | STATE_BIT(MATCH)},
+    [RULE_NEXT_ABOVE_MATCH] = {"next_above_match", CAUSE_NEXT_INDEX, LEADERSHIP | STATE_BIT(MATCH) | STATE_BIT(NEXT)},
 };
 
 uint32_t log_rules_named(const char *name) {

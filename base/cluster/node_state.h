@@ -2,6 +2,7 @@
  * targets/ reads the reports, and the judge checks them. docs/reference/log-rules.md introduces both. */
 #pragma once
 
+#include "base/causes.h"
 #include "base/cluster/cluster.h"
 
 /* Stored runs contain these numbers, so new fields go to the end. */
@@ -69,7 +70,7 @@ enum log_rule {
 
 struct log_rule_row {
     const char *name;
-    const char *anomaly;
+    enum cause_kind cause;
     uint32_t needs;     /* mask of enum state_field: the rule needs all of these, */
     uint32_t needs_one; /* and one of these, unless there is none */
 };

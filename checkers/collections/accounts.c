@@ -118,7 +118,7 @@ static void judge_accounts(struct queue *q, bool drained) {
     struct finding *f = &q->all->k.finding;
     balance(q, drained, f);
     if (q->unexpected || (drained && q->missing > q->unknown_takes)) {
-        f->anomaly = q->unexpected ? "an element came out without being added" : "an acknowledged element was lost";
+        f->cause = q->unexpected ? CAUSE_UNEXPECTED_DEQUEUE : CAUSE_LOST_ELEMENT;
         f->lost = drained ? q->lost : 0;
         buffer_printf(&f->line,
                       " (%" PRIu64 " lost, %" PRIu64 " unexpected, %" PRIu64 " duplicated, %" PRIu64 " recovered)",
@@ -193,7 +193,7 @@ static void find_duplicate_ids(struct key_check *k) {
         else if (k->finding.line.size)
             more++;
         else
-            buffer_printf(finding_start(&k->finding, 0, "an id was generated twice", OPS(first[id], op)),
+            buffer_printf(finding_start(&k->finding, 0, CAUSE_DUPLICATE_ID, OPS(first[id], op)),
                           "%s was generated twice, by client %s and client %s", show_value(h, h->result[op]).text,
                           client_of_op(h, first[id]).text, client_of_op(h, op).text);
     }

@@ -21,15 +21,15 @@ enum anomaly_kind { /* the worst first: the first of the worst kind is what the 
                     ANOMALY_KINDS,
 };
 static const struct rule_text kinds[ANOMALY_KINDS] = {
-    [APPEND_LOST] = {"lost", ACKNOWLEDGED_APPEND_LOST},
-    [APPEND_TWICE] = {"duplicate", "an append was applied twice"},
-    [APPEND_FAILED] = {"failed but there", "a failed append was applied"},
-    [APPEND_NEVER] = {"never appended", "a read returned an element that nobody appended"},
-    [READ_NOT_A_LIST] = {"not a list", "a read did not return a list"},
-    [READ_DIVERGES] = {"diverging", "two reads returned different orders"},
-    [APPEND_DISORDER] = {"out of order", "appends were applied out of order"},
-    [READ_STALE] = {"stale", "a read " RETURNED_OLD_VALUE},
-    [READ_FUTURE] = {"from the future", "a read returned an element before it was appended"},
+    [APPEND_LOST] = {"lost", CAUSE_LOST_APPEND},
+    [APPEND_TWICE] = {"duplicate", CAUSE_DUPLICATE_APPEND},
+    [APPEND_FAILED] = {"failed but there", CAUSE_FAILED_APPEND},
+    [APPEND_NEVER] = {"never appended", CAUSE_UNAPPENDED_ELEMENT},
+    [READ_NOT_A_LIST] = {"not a list", CAUSE_NOT_A_LIST},
+    [READ_DIVERGES] = {"diverging", CAUSE_DIVERGENT_READS},
+    [APPEND_DISORDER] = {"out of order", CAUSE_REORDERED_APPENDS},
+    [READ_STALE] = {"stale", CAUSE_STALE_READ},
+    [READ_FUTURE] = {"from the future", CAUSE_FUTURE_ELEMENT},
 };
 
 struct anomaly {
@@ -298,7 +298,7 @@ static void report_anomalies(const struct append_check *a, bool verdict_only) {
     }
     buffer_printf(&line, ")");
     result_set(a->out, VERDICT_INVALID, "%s", buffer_text(&line));
-    result_anomaly(a->out, "%s", kinds[__builtin_ctz(a->out->violations)].anomaly);
+    result_cause(a->out, kinds[__builtin_ctz(a->out->violations)].cause, "");
     buffer_free(&line);
     if (verdict_only) return;
     /* Only the operations that the reason is about. The longest read shows where an append stands in the list.

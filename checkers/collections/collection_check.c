@@ -158,7 +158,7 @@ static bool is_fabricated(const struct collection *c, uint32_t element, struct f
     if (!never && !often && !early) return false;
     if (!f) return true;
     f->violations = FABRICATED;
-    f->anomaly = often && !never ? "an element came out twice" : "an element came out without being added";
+    f->cause = often && !never ? CAUSE_DUPLICATE_DEQUEUE : CAUSE_UNEXPECTED_DEQUEUE;
     buffer_printf(&f->line, "%s was %s", show_element(c, element).text, c->d->taken);
     if (never)
         buffer_printf(&f->line, ", but %s", put_failed(c, element, f) ? "adding it had failed" : "was never added");
@@ -313,7 +313,7 @@ static void judge_collection(struct judgement *j, const struct collection *c) {
             memset(keep + c->elements, !structure, c->empties);
             report_few_elements(c, keep, &j->k.budget, f);
         }
-        if (!f->anomaly) f->anomaly = "an element was lost or overtaken";
+        if (f->cause == CAUSE_FAILED) f->cause = CAUSE_SKIPPED_ELEMENT;
         if (c->unknowns) buffer_printf(&f->line, "; %ss with an unknown outcome cannot explain it", c->d->take);
     } else if (d == UNDECIDED && j->k.budget.state == BUDGET_LEFT) {
         key_unknown(&j->k,

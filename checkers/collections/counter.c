@@ -226,7 +226,7 @@ static void report_finding(const struct counter_check *k, struct check_result *o
     }
     if (k->wrong > 1) buffer_printf(&line, " (%" PRIu64 " contradictions in all)", k->wrong);
     result_set(out, VERDICT_INVALID, "%s", buffer_text(&line));
-    result_anomaly(out, "a read %s", too_low ? "missed an add" : "returned more than was added");
+    result_cause(out, too_low ? CAUSE_COUNTER_TOO_LOW : CAUSE_COUNTER_TOO_HIGH, "");
     uint32_t ops[2 + ADDS_NAMED_MAX] = {f->op, f->other}, reads = f->other == NONE ? 1 : 2;
     uint32_t adds = list_adds(h, f, ops + reads);
     result_ops(out, ops, adds == NONE ? reads : reads + adds);

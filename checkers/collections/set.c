@@ -507,11 +507,10 @@ static void judge_key(struct key_check *k, const uint32_t *ops, uint32_t count) 
 
 static bool set_judge_keys(struct set_verdict *v, const char *name, const struct history *h,
                            const struct check_options *o, struct check_result *out) {
-    static const char *const anomalies[] = {"a read returned an element that nobody added", /* by enum set_violation */
-                                            "a read returned an element twice", "an acknowledged element was lost",
-                                            "a read returned elements out of order"};
+    static const enum cause_kind causes[] = {CAUSE_UNEXPECTED_ELEMENT, /* by enum set_violation */
+                                             CAUSE_DUPLICATE_ELEMENT, CAUSE_LOST_ELEMENT, CAUSE_REORDERED_ELEMENTS};
     bool valid = key_check_start(&v->k, name, "read add broadcast", h, o, out) && key_check_all(&v->k, judge_key, out);
-    if (out->violations) result_anomaly(out, "%s", anomalies[__builtin_ctz(out->violations)]);
+    if (out->violations) result_cause(out, causes[__builtin_ctz(out->violations)], "");
     return valid;
 }
 

@@ -95,8 +95,8 @@ static uint32_t lease_find_grant(struct key_check *k, const uint32_t *ops, uint3
 #define RENEWAL_DELAY_MAX_NS (5 * NS_PER_S) /* a renewal of unknown outcome may take effect this long after its end */
 
 enum lease_violation { LEASE_PARTIAL = 1, LEASE_EARLY = 2, LEASE_REVIVED = 4, LEASE_ENDLESS = 8 };
-static const char *const anomalies[] = {"a read saw only some keys of a lease", LEASE_ENDED_EARLY,
-                                        "a lease came back after its end", "a lease never ended"};
+static const enum cause_kind causes[] = {CAUSE_PARTIAL_LEASE, CAUSE_EARLY_LEASE_END, CAUSE_REVIVED_LEASE,
+                                         CAUSE_ENDLESS_LEASE};
 
 struct leases {
     struct key_check k;
@@ -174,7 +174,7 @@ static void collect_renewals(struct lease *l) {
 
 /* Starts a finding with the grant, `other` and `op` as evidence. Returns the line, for the caller to finish. */
 static struct buffer *begin_finding(struct lease *l, enum lease_violation violation, uint32_t other, uint32_t op) {
-    return finding_start(&l->all->k.finding, violation, anomalies[__builtin_ctz(violation)], OPS(l->grant, other, op));
+    return finding_start(&l->all->k.finding, violation, causes[__builtin_ctz(violation)], OPS(l->grant, other, op));
 }
 
 static void report_early_expiry(struct lease *l, const struct renewal *r, uint32_t op) {
@@ -342,7 +342,7 @@ static void report_lost_lease(struct key_check *k, const struct holder *s, uint3
         return;
     }
     struct buffer *line =
-        finding_start(&k->finding, 1, RENEWED_LEASE_EXPIRED, OPS(s->grant, s->renewed, s->last_request, end));
+        finding_start(&k->finding, 1, CAUSE_LOST_RENEWAL, OPS(s->grant, s->renewed, s->last_request, end));
     buffer_printf(
         line, "the lease had expired by %s, although its holder kept asking to renew it; it was last %s at %s for %s",
         show_duration(h->complete_ns[end]).text, s->renewed == s->grant ? "granted" : "renewed",

@@ -83,7 +83,7 @@ static void complete_on_mutex(struct mutex *m, uint32_t i, struct finding *f) {
     if (!blocked || apply_earliest_open(m, !acquires))
         apply_to_mutex(m, i);
     else
-        buffer_printf(finding_start(f, 0, acquires ? ACQUIRED_WHILE_HELD : RELEASED_UNHELD, OPS(m->holder, op)),
+        buffer_printf(finding_start(f, 0, acquires ? CAUSE_MUTUAL_EXCLUSION : CAUSE_UNHELD_RELEASE, OPS(m->holder, op)),
                       "client %s %s", client_of_op(m->l->h, op).text,
                       acquires ? "acquired, but the lock was held, and no release could have taken effect by then"
                                : "released, but nobody could have held the lock");
@@ -109,7 +109,7 @@ void lock_report_tokens(const struct lock *l, uint32_t first, uint32_t second, s
     uint32_t a = l->t.ops[first], b = l->t.ops[second];
     const char *done = lock_acquires(l, first) ? "granted" : "accepted by the resource";
     const char *to = lock_acquires(l, first) ? "to" : "from";
-    struct buffer *line = finding_start(f, 0, "a fencing token did not grow", OPS(a, b));
+    struct buffer *line = finding_start(f, 0, CAUSE_FENCING_TOKEN, OPS(a, b));
     if (l->tokens[first] == l->tokens[second])
         buffer_printf(line, "token %" PRId64 " was %s twice", l->tokens[first], done);
     else

@@ -4,8 +4,6 @@
 #include "checkers/coordination/coordination.h"
 #include "checkers/key_check.h"
 
-#define RELEASED_UNHELD "a client released a lock that it did not hold"
-
 enum lock_role { LOCK_ACQUIRE = 1, LOCK_RELEASE, LOCK_USE };
 
 #define NO_TOKEN INT64_MIN

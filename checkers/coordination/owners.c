@@ -108,7 +108,7 @@ static void report_acquire_while_held(const struct lock_state *s, uint32_t i, co
     const struct lock_kind *kind = s->c->kind;
     const struct owner *other = add_holders_to_finding(s, owner);
     struct buffer *line = &s->f->line;
-    s->f->anomaly = ACQUIRED_WHILE_HELD;
+    s->f->cause = CAUSE_MUTUAL_EXCLUSION;
     buffer_printf(line, "%s", show_owner(s, owner).text);
     int64_t amount = lock_amount(s->c, s->l->t.ops[i]);
     if (amount != 1) {
@@ -127,7 +127,7 @@ static void report_acquire_while_held(const struct lock_state *s, uint32_t i, co
 }
 
 static void report_release_without_hold(const struct lock_state *s, uint32_t i, const struct owner *owner) {
-    buffer_printf(finding_start(s->f, 0, RELEASED_UNHELD, OPS(s->l->t.ops[i])), "%s released %s",
+    buffer_printf(finding_start(s->f, 0, CAUSE_UNHELD_RELEASE, OPS(s->l->t.ops[i])), "%s released %s",
                   show_owner(s, owner).text,
                   s->c->kind->shared ? "more permits than it can have held" : "the lock, but cannot have held it");
 }
@@ -380,7 +380,7 @@ static bool make_undecided_history(struct lock_check *c, struct history *h) {
 static void report_stuck(const struct lock_check *c, uint32_t stuck, struct check_result *out) {
     const struct history *h = c->k.h;
     struct finding f = {.violations = 1}; /* the count reports 0, so a counterexample keeps the unknown outcomes */
-    f.anomaly = c->k.roles[h->f[stuck]] == LOCK_ACQUIRE ? ACQUIRED_WHILE_HELD : RELEASED_UNHELD;
+    f.cause = c->k.roles[h->f[stuck]] == LOCK_ACQUIRE ? CAUSE_MUTUAL_EXCLUSION : CAUSE_UNHELD_RELEASE;
     buffer_printf(&f.line, "%s %s, but no order allows that, whatever the operations with an unknown outcome did",
                   show_owner_number(c, c->owners.of[stuck]).text,
                   c->k.roles[h->f[stuck]] == LOCK_ACQUIRE ? "acquired" : "released");

@@ -373,9 +373,8 @@ static bool task_queue_read(struct task_queue *q, struct key_check *k, const uin
 }
 
 enum task_violation { TASK_UNEXPECTED = 1, TASK_LOST = 2, TASK_AFTER_END = 4, TASK_HIDDEN = 8, TASK_COUNT = 16 };
-static const char *const anomalies[] = {"a message was delivered without being enqueued", "a message was lost",
-                                        "a message was delivered after its end", "a hidden message was delivered",
-                                        "a delivery had a wrong count"};
+static const enum cause_kind causes[] = {CAUSE_UNEXPECTED_DELIVERY, CAUSE_LOST_MESSAGE, CAUSE_LATE_DELIVERY,
+                                         CAUSE_HIDDEN_DELIVERY, CAUSE_DELIVERY_COUNT};
 
 const struct model_option visibility_option = {
     .name = "visibility", .doc = "whether a delivery hides its message", .words = YES_OR_NO, .fallback = "yes"};
@@ -402,7 +401,7 @@ struct tasks {
 /* Starts a finding with the enqueue, `first` and `second` as evidence. Returns the line, for the caller to finish. */
 static struct buffer *begin_finding(const struct task_queue *q, uint32_t message, enum task_violation violation,
                                     uint32_t first, uint32_t second, struct finding *f) {
-    finding_start(f, violation, anomalies[__builtin_ctz(violation)], OPS(q->messages[message].enqueue, first, second));
+    finding_start(f, violation, causes[__builtin_ctz(violation)], OPS(q->messages[message].enqueue, first, second));
     print_value(q->h, q->names.values[message], &f->line);
     return &f->line;
 }
@@ -577,7 +576,7 @@ static bool is_lost(const struct task_queue *q, const struct message *m) {
 
 static void check_missing_messages(const struct task_queue *q, struct key_check *k) {
     uint64_t lost = 0, missing = 0, hidden = 0;
-    struct finding f = {.violations = TASK_LOST, .anomaly = anomalies[__builtin_ctz(TASK_LOST)]};
+    struct finding f = {.violations = TASK_LOST, .cause = causes[__builtin_ctz(TASK_LOST)]};
     for (uint32_t i = 0; i < q->names.count; i++) {
         const struct message *m = &q->messages[i];
         if (!is_missing(q, m)) continue;

@@ -216,18 +216,19 @@ void counterexample_name(const struct counterexample *ce, const struct partition
 }
 
 /* `stale` says that the last call saw a value that had been replaced. */
-static void name_anomaly(const struct partition *p, const struct call *last, bool stale, struct check_result *out) {
-    const char *function = history_function_name(p->h, p->h->f[last->op]);
-    const char *did = stale ? RETURNED_OLD_VALUE : "returned a value that no order allows";
+static void name_cause(const struct partition *p, const struct call *last, bool stale, struct check_result *out) {
+    const char *function = "";
+    enum cause_kind kind = stale ? CAUSE_STALE_READ : CAUSE_NONLINEARIZABLE_READ;
     if (p->h->f[last->op] != OP_READ) {
-        did = ACTED_ON_WRONG_VALUE;
+        kind = CAUSE_NONLINEARIZABLE_UPDATE;
+        function = history_function_name(p->h, p->h->f[last->op]);
     } else if (p->sets_only && last->guard != GUARD_ANY && first_set(p, last->guard) > last->returned) {
         uint32_t setter = missed_setter(p, last);
-        did = setter == NONE                    ? "saw a value that nobody wrote"
-              : p->h->status[setter] == OP_FAIL ? SAW_FAILED_WRITE
-                                                : "saw a value before it was written";
+        kind = setter == NONE                    ? CAUSE_UNWRITTEN_VALUE
+               : p->h->status[setter] == OP_FAIL ? CAUSE_FAILED_WRITE_READ
+                                                 : CAUSE_FUTURE_VALUE;
     }
-    result_anomaly(out, "%s %s %s", article_for(function), function, did);
+    result_cause(out, kind, function);
 }
 
 void counterexample_explain(const struct counterexample *ce, const struct partition *p, const struct model *m,
@@ -243,7 +244,7 @@ void counterexample_explain(const struct counterexample *ce, const struct partit
                  (observes && (explain_stale(least, least, last, &line) || explain_crossed(least, least, last, &line)));
     if (!named) explain_otherwise(ce, last, &line);
     result_set(out, VERDICT_INVALID, "%s", buffer_text(&line));
-    name_anomaly(p, last, named, out);
+    name_cause(p, last, named, out);
     print_evidence(ce, p, m, for_all, out, &text);
     result_explain(out, &text);
     buffer_free(&line);

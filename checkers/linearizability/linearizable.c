@@ -208,7 +208,7 @@ static void find_vanished_key(const struct history *h, struct check_result *out)
             result_set(out, VERDICT_INVALID,
                        "%s: read by client %s returned null, but the key had been written %s before the read began",
                        show_key(h, h->key[op]).text, client_of_op(h, op).text, show_gap(h, (uint32_t)*write, op).text);
-            result_anomaly(out, "a key vanished");
+            result_cause(out, CAUSE_LOST_KEY, "");
             result_show_ops(out, h, OPS((uint32_t)*write, op));
         }
     }

@@ -96,7 +96,7 @@ static void report_violation(const struct history *h, const struct check_result 
                    show_value(h, h->result[op]).text);
         break;
     }
-    result_anomaly(out, "an increment returned a wrong total");
+    result_cause(out, CAUSE_WRONG_TOTAL, "");
     if (found->ops_count) result_show_ops(out, h, found->ops, found->ops_count);
     out->maybe_fewer = found->maybe_fewer;
 }

@@ -2,21 +2,21 @@
 #include "checkers/streams/log_internal.h"
 
 static const struct rule_text rules[ANOMALIES] = {
-    [INCONSISTENT_OFFSETS] = {"inconsistent-offsets", "one offset had two messages"},
-    [DUPLICATE] = {"duplicate", "a message had two offsets"},
-    [GARBAGE_READ] = {"garbage-read", "a poll returned a message that nobody sent"},
-    [G1A] = {"G1a", "a poll returned the message of a failed send"},
-    [LOST_WRITE] = {"lost-write", "an acknowledged message was lost"},
-    [G1C] = {"G1c", "transactions polled each other's messages"},
-    [PRECOMMITTED_READ] = {"precommitted-read", "a transaction polled its own uncommitted message"},
-    [INT_NONMONOTONIC_SEND] = {"int-nonmonotonic-send", "the sends of one transaction were reordered"},
-    [NONMONOTONIC_SEND] = {"nonmonotonic-send", "the sends of one client were reordered"},
-    [INT_NONMONOTONIC_POLL] = {"int-nonmonotonic-poll", "a poll went backwards within a transaction"},
-    [INT_POLL_SKIP] = {"int-poll-skip", "a poll skipped messages within a transaction"},
-    [NONMONOTONIC_POLL] = {"nonmonotonic-poll", "a poll went backwards"},
-    [POLL_SKIP] = {"poll-skip", "a poll skipped messages"},
-    [UNSEEN] = {"unseen", "no poll returned an acknowledged message"},
-    [PROCESSED_TWICE] = {"processed-twice", "a message was consumed twice"},
+    [INCONSISTENT_OFFSETS] = {"inconsistent-offsets", CAUSE_INCONSISTENT_OFFSETS},
+    [DUPLICATE] = {"duplicate", CAUSE_DUPLICATE_MESSAGE},
+    [GARBAGE_READ] = {"garbage-read", CAUSE_GARBAGE_POLL},
+    [G1A] = {"G1a", CAUSE_ABORTED_POLL},
+    [LOST_WRITE] = {"lost-write", CAUSE_LOST_WRITE},
+    [G1C] = {"G1c", CAUSE_CIRCULAR_POLLS},
+    [PRECOMMITTED_READ] = {"precommitted-read", CAUSE_PRECOMMITTED_READ},
+    [INT_NONMONOTONIC_SEND] = {"int-nonmonotonic-send", CAUSE_INT_NONMONOTONIC_SEND},
+    [NONMONOTONIC_SEND] = {"nonmonotonic-send", CAUSE_NONMONOTONIC_SEND},
+    [INT_NONMONOTONIC_POLL] = {"int-nonmonotonic-poll", CAUSE_INT_NONMONOTONIC_POLL},
+    [INT_POLL_SKIP] = {"int-poll-skip", CAUSE_INT_POLL_SKIP},
+    [NONMONOTONIC_POLL] = {"nonmonotonic-poll", CAUSE_NONMONOTONIC_POLL},
+    [POLL_SKIP] = {"poll-skip", CAUSE_POLL_SKIP},
+    [UNSEEN] = {"unseen", CAUSE_UNSEEN},
+    [PROCESSED_TWICE] = {"processed-twice", CAUSE_PROCESSED_TWICE},
 };
 
 const struct model_option unseen_option = {
@@ -74,7 +74,7 @@ static bool report_found(struct log *l) {
     if (!gravest) return false;
     result_set(l->out, VERDICT_INVALID, "%s: %.*s%s", rules[gravest - l->found].name, (int)gravest->why.size,
                (const char *)gravest->why.data, others.size ? buffer_text(&others) : "");
-    result_anomaly(l->out, "%s", rules[gravest - l->found].anomaly);
+    result_cause(l->out, rules[gravest - l->found].cause, "");
     result_show_ops(l->out, l->h, gravest->ops, gravest->ops_count);
     buffer_free(&others);
     return true;

@@ -46,7 +46,7 @@ static void judge_read(struct key_check *k, const struct writes *w, uint32_t op)
     bool room = last == NONE || rank_of(h, last) < asked; /* for a later write */
     uint32_t other = found.kind == VALUE_INT ? last_up_to(h, w->unknown, w->unknown_count, found.integer) : NONE;
     if (room && other != NONE && rank_of(h, other) == found.integer) return;
-    struct buffer *line = finding_start(&k->finding, 1, OLD_REVISION_MISREAD, OPS(op, last));
+    struct buffer *line = finding_start(&k->finding, 1, CAUSE_WRONG_OLD_READ, OPS(op, last));
     buffer_printf(line, "operation %u read %s at revision %" PRId64 ", but ", op, show_value(h, found).text, asked);
     if (last == NONE)
         buffer_printf(line, "the key was not written up to that revision");

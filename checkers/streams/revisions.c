@@ -104,13 +104,13 @@ static int condition_holds(const struct history *h, struct value condition, stru
 enum revisions_role { UPDATE = 1, LIST, READ_AT, COMPACT };
 enum revisions_rule { BRANCH, EFFECT, UNIQUE, REAL_TIME, CONSISTENT, RANGE, PAST };
 static const struct rule_text rules[] = {
-    [BRANCH] = {"branch", "an update took the wrong branch"},
-    [EFFECT] = {"effect", "an update had a wrong effect"},
-    [UNIQUE] = {"unique", REVISION_MADE_TWICE},
-    [REAL_TIME] = {"real-time", OLD_REVISION_RETURNED},
-    [CONSISTENT] = {"consistent", "keys changed without an update"},
-    [RANGE] = {"range", "a list returned wrong keys or values"},
-    [PAST] = {"past", OLD_REVISION_MISREAD},
+    [BRANCH] = {"branch", CAUSE_WRONG_BRANCH},
+    [EFFECT] = {"effect", CAUSE_WRONG_EFFECT},
+    [UNIQUE] = {"unique", CAUSE_DUPLICATE_REVISION},
+    [REAL_TIME] = {"real-time", CAUSE_STALE_REVISION},
+    [CONSISTENT] = {"consistent", CAUSE_UNEXPLAINED_CHANGE},
+    [RANGE] = {"range", CAUSE_WRONG_RANGE},
+    [PAST] = {"past", CAUSE_WRONG_OLD_READ},
 };
 
 struct state { /* all keys at a revision, as an update saw them */
@@ -150,7 +150,7 @@ static uint64_t revision_of(const struct revisions *r, uint32_t op) {
 
 /* Begins the line of the finding; the caller completes it. */
 static struct buffer *violate(struct revisions *r, enum revisions_rule rule, uint32_t op, uint32_t other) {
-    struct buffer *line = finding_start(&r->k.finding, 1u << rule, rules[rule].anomaly, OPS(op, other));
+    struct buffer *line = finding_start(&r->k.finding, 1u << rule, rules[rule].cause, OPS(op, other));
     buffer_printf(line, "%s: operation %u ", rules[rule].name, op);
     return line;
 }

@@ -25,20 +25,20 @@ const struct model_option watch_current_lists_option = {
     .fallback = "no"};
 
 static const struct rule_text rules[] = {
-    [RULE_FILTERABLE] = {"filterable", "a watch or a list returned a key that it did not ask for"},
-    [RULE_ORDERED] = {"ordered", "a watch or a list returned its results out of order"},
-    [RULE_UNIQUE] = {"unique", CHANGE_APPEARED_TWICE},
-    [RULE_ATOMIC] = {"atomic", "a watch split the changes of one revision"},
-    [RULE_RELIABLE] = {"reliable", "a watch returned a change that no operation made"},
-    [RULE_RESUMABLE] = {"resumable", WATCH_RETURNED_EARLY_CHANGE},
-    [RULE_BOOKMARKABLE] = {"bookmarkable", WATCH_CONTRADICTED_PROGRESS},
-    [RULE_REAL_TIME] = {"real-time", REVISIONS_OUT_OF_ORDER},
-    [RULE_COMPACTED] = {"compacted", "a watch was refused without a compaction"},
-    [RULE_CONSISTENT] = {"consistent", "a read contradicts the changes"},
-    [RULE_EARLY] = {"early", "a key expired too early"},
-    [RULE_ENDLESS] = {"endless", "a key never expired"},
-    [RULE_PREVIOUS] = {"previous", "a watch returned a wrong previous value"},
-    [RULE_CREATED] = {"created", "a watch confused a new key with a changed one"},
+    [RULE_FILTERABLE] = {"filterable", CAUSE_UNFILTERED_KEY},
+    [RULE_ORDERED] = {"ordered", CAUSE_UNORDERED_RESULTS},
+    [RULE_UNIQUE] = {"unique", CAUSE_DUPLICATE_EVENT},
+    [RULE_ATOMIC] = {"atomic", CAUSE_SPLIT_REVISION},
+    [RULE_RELIABLE] = {"reliable", CAUSE_UNEXPECTED_EVENT},
+    [RULE_RESUMABLE] = {"resumable", CAUSE_EARLY_EVENT},
+    [RULE_BOOKMARKABLE] = {"bookmarkable", CAUSE_WRONG_PROGRESS},
+    [RULE_REAL_TIME] = {"real-time", CAUSE_REORDERED_REVISIONS},
+    [RULE_COMPACTED] = {"compacted", CAUSE_REFUSED_WATCH},
+    [RULE_CONSISTENT] = {"consistent", CAUSE_INCONSISTENT_READ},
+    [RULE_EARLY] = {"early", CAUSE_EARLY_KEY_EXPIRY},
+    [RULE_ENDLESS] = {"endless", CAUSE_ENDLESS_KEY},
+    [RULE_PREVIOUS] = {"previous", CAUSE_WRONG_PREVIOUS},
+    [RULE_CREATED] = {"created", CAUSE_WRONG_CREATED},
 };
 
 void watches_unfit(struct watches *w, uint32_t op, const char *why) {
@@ -54,7 +54,7 @@ void watches_violate(struct watches *w, enum watch_rule rule, const uint32_t *op
     char *rest = xvformat(format, args);
     va_end(args);
     result_set(w->out, VERDICT_INVALID, "%s: %s%s", rules[rule].name, buffer_text(&w->why), rest);
-    result_anomaly(w->out, "%s", rules[rule].anomaly);
+    result_cause(w->out, rules[rule].cause, "");
     result_show_ops(w->out, w->h, ops, count);
     w->out->violations = 1u << rule;
     w->decided = true;

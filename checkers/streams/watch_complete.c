@@ -238,7 +238,7 @@ static void report_missing(struct watches *w, const struct answer *a, const stru
     watches_violate(w, partly ? RULE_ATOMIC : RULE_RELIABLE, OPS(a->op, r->op, witness_of(w, r)), " %s%s",
                     show_known_change(w, missing).text,
                     r->op == NONE ? "" : show(", which operation %u made", r->op).text);
-    result_anomaly(w->out, "%s", missing->value.kind == VALUE_NIL ? WATCH_MISSED_DELETION : WATCH_MISSED_WRITE);
+    result_cause(w->out, missing->value.kind == VALUE_NIL ? CAUSE_MISSED_DELETION : CAUSE_MISSED_WRITE, "");
 }
 
 static void find_missing(struct counting *c, const struct range *range) {

@@ -20,7 +20,7 @@ struct watchers {
 };
 
 static struct buffer *violate(struct watchers *w, uint32_t op, uint32_t other) {
-    struct buffer *line = finding_start(&w->k.finding, 1, "watchers saw different changes", OPS(op, other));
+    struct buffer *line = finding_start(&w->k.finding, 1, CAUSE_DIVERGENT_WATCHERS, OPS(op, other));
     buffer_printf(line, "client %s ", client_of_op(w->k.h, op).text);
     return line;
 }

@@ -30,7 +30,7 @@ static void set_fractured(const struct tables *t, const uint32_t *txns, uint32_t
     result_ops(out, txns, count);
     result_explain(out, &text);
     out->violations = 1u << ANOMALIES_END;
-    result_anomaly(out, "a read saw only some writes of a transaction");
+    result_cause(out, CAUSE_FRACTURED_READ, "");
 }
 
 /* Returns whether the read certainly misses a write of `writer`. Otherwise notes the order that the read needs. */

@@ -78,7 +78,7 @@ static bool below_zero(const struct tables *t, uint32_t txn, struct check_result
     for (uint32_t i = t->first[txn]; i < t->first[txn + 1]; i++) {
         const struct micro *m = &t->micros[i];
         if (m->kind != MICRO_READ || !m->known || m->value.kind != VALUE_INT || m->value.integer >= 0) continue;
-        result_anomaly(out, "a balance was negative");
+        result_cause(out, CAUSE_NEGATIVE_BALANCE, "");
         result_set(out, VERDICT_INVALID, "operation %u read %" PRId64 " from account %s, which is negative", txn,
                    m->value.integer, show_value(t->h, t->key_table.values[m->key]).text);
         result_show_ops(out, t->h, OPS(txn));
@@ -100,7 +100,7 @@ static bool differs(struct bank *b, uint32_t txn, struct check_result *out) {
         b->total = total;
     }
     if (total == b->total) return false;
-    result_anomaly(out, "the total of the accounts changed");
+    result_cause(out, CAUSE_CHANGED_TOTAL, "");
     if (b->given)
         result_set(out, VERDICT_INVALID, "the accounts held %" PRId64 " in operation %u", total, txn);
     else

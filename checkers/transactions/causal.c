@@ -117,6 +117,7 @@ struct causal_finding {
     uint32_t source, older, reader, micro; /* micro is the read; source is NONE for the initial value */
 };
 
+/* These names are the details of a cause, so they never change. */
 static const char *causal_pattern_name(enum causal_pattern pattern) {
     static const char *const names[] = {
         [CYCLIC_CO] = "CyclicCO", [WRITE_CO_INIT_READ] = "WriteCOInitRead", [WRITE_CO_READ] = "WriteCORead",
@@ -581,7 +582,7 @@ void causal_judge(const struct tables *t, enum causal_kind kind, struct check_re
     } else if (breaks(&s, kind, &f)) {
         causal_explain(&s, &f, out);
         result_set(out, VERDICT_INVALID, "%s: not %s", causal_pattern_name(f.pattern), causal_kind_name(kind));
-        result_anomaly(out, "a read contradicts the causal order (%s)", causal_pattern_name(f.pattern));
+        result_cause(out, CAUSE_NOT_CAUSAL, causal_pattern_name(f.pattern));
     } else if (t->budget->state != BUDGET_LEFT) {
         tables_unknown(t, out);
     } else {

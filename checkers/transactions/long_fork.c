@@ -68,7 +68,7 @@ static bool forked(struct forks *f, const struct seen *a, const struct seen *b, 
     f->compared++;
     if (x == NONE || y == NONE) return false;
     struct phrase kx = show_value(t->h, t->key_table.values[x]), ky = show_value(t->h, t->key_table.values[y]);
-    result_anomaly(out, "two reads saw writes in different orders");
+    result_cause(out, CAUSE_LONG_FORK, "");
     result_set(out, VERDICT_INVALID, "long fork: operation %u saw %s but not %s, operation %u saw %s but not %s",
                ops[0], kx.text, ky.text, ops[1], ky.text, kx.text);
     result_show_ops(out, t->h, ops, 2);

@@ -69,21 +69,21 @@
  *| A transaction saw some writes of another transaction, but not all of them. It violates read-atomic. */
 
 static const struct rule_text anomaly_texts[CYCLES_END] = {
-    [DUPLICATE_ELEMENTS] = {"duplicate-elements", "a read returned an element twice"},
-    [GARBAGE_READ] = {"garbage-read", "a read returned a value that nobody wrote"},
-    [TORN_WRITES] = {"torn-writes", "the writes of a transaction were torn apart"},
-    [G1A] = {"G1a", "a read saw the write of a failed transaction"},
-    [DIRTY_UPDATE] = {"dirty-update", "a write built on that of a failed transaction"},
-    [G1B] = {"G1b", "a read saw an intermediate write"},
-    [INCOMPATIBLE_ORDER] = {"incompatible-order", "two reads returned different orders"},
-    [FUTURE_READ] = {"future-read", "a transaction read its own later write"},
-    [INTERNAL] = {"internal", "a transaction contradicted its own steps"},
-    [LOST_UPDATE] = {"lost-update", "two transactions changed the same version"},
-    [G0] = {"G0", "transactions overwrote each other"},
-    [G1C] = {"G1c", "transactions saw each other's writes"},
-    [G_SINGLE] = {"G-single-item", "a transaction missed an earlier write"},
-    [G_NONADJACENT] = {"G-nonadjacent-item", "transactions saw writes in different orders"},
-    [G2_ITEM] = {"G2-item", "transactions missed each other's writes"},
+    [DUPLICATE_ELEMENTS] = {"duplicate-elements", CAUSE_TXN_DUPLICATE},
+    [GARBAGE_READ] = {"garbage-read", CAUSE_TXN_GARBAGE},
+    [TORN_WRITES] = {"torn-writes", CAUSE_TORN_WRITES},
+    [G1A] = {"G1a", CAUSE_G1A},
+    [DIRTY_UPDATE] = {"dirty-update", CAUSE_DIRTY_UPDATE},
+    [G1B] = {"G1b", CAUSE_G1B},
+    [INCOMPATIBLE_ORDER] = {"incompatible-order", CAUSE_INCOMPATIBLE_ORDER},
+    [FUTURE_READ] = {"future-read", CAUSE_FUTURE_READ},
+    [INTERNAL] = {"internal", CAUSE_INTERNAL},
+    [LOST_UPDATE] = {"lost-update", CAUSE_LOST_UPDATE},
+    [G0] = {"G0", CAUSE_G0},
+    [G1C] = {"G1c", CAUSE_G1C},
+    [G_SINGLE] = {"G-single-item", CAUSE_G_SINGLE},
+    [G_NONADJACENT] = {"G-nonadjacent-item", CAUSE_G_NONADJACENT},
+    [G2_ITEM] = {"G2-item", CAUSE_G2_ITEM},
 };
 
 static uint32_t order_of(uint32_t anomaly) {
@@ -99,8 +99,7 @@ void anomaly_print(uint32_t anomaly, struct buffer *out) {
 void anomaly_name_worst(uint32_t seen, struct check_result *out) {
     if (!seen) return;
     uint32_t worst = (uint32_t)__builtin_ctz(seen);
-    const struct rule_text *text = &anomaly_texts[worst - order_of(worst) * CYCLE_KINDS];
-    result_anomaly(out, "%s (%s)", text->anomaly, text->name);
+    result_cause(out, anomaly_texts[worst - order_of(worst) * CYCLE_KINDS].cause, "");
 }
 
 /* What a model forbids beside garbage. */

@@ -51,7 +51,7 @@ static void judge_inserts(struct key_check *k, const uint32_t *ops, uint32_t cou
         /* Some clients record a refused insert as an ok one that returned false. */
         if (h->status[op] != OP_OK || history_value_is(h, h->result[op], "false")) continue;
         if (of_key->succeeded != NONE)
-            buffer_printf(finding_start(&k->finding, 0, NULL, OPS(of_key->succeeded, op)),
+            buffer_printf(finding_start(&k->finding, 0, CAUSE_FAILED, OPS(of_key->succeeded, op)),
                           "inserts %u and %u%s%s both succeeded, so neither saw the other's row", of_key->succeeded, op,
                           key.kind == VALUE_NIL ? "" : " for key ",
                           key.kind == VALUE_NIL ? "" : show_value(h, key).text);
@@ -164,7 +164,7 @@ static struct phrase show_element(const struct history *h, uint32_t op, const st
 }
 
 static void report_disorder(struct key_check *k, uint32_t op, const struct row *a, const struct row *b) {
-    buffer_printf(finding_start(&k->finding, 0, NULL, &op, 1), "read %u returned %s and %s, %s", op,
+    buffer_printf(finding_start(&k->finding, 0, CAUSE_FAILED, &op, 1), "read %u returned %s and %s, %s", op,
                   show_element(k->h, op, a).text, show_element(k->h, op, b).text,
                   a->value == b->value ? "the same value twice" : "but the value with the later time must be greater");
 }
@@ -202,7 +202,7 @@ static struct row *find_value(const struct rows *rows, int64_t value) {
 }
 
 static void report_conflict(struct key_check *k, uint32_t op, const struct row *row, const char *what, uint32_t other) {
-    buffer_printf(finding_start(&k->finding, 0, NULL, OPS(op, other)),
+    buffer_printf(finding_start(&k->finding, 0, CAUSE_FAILED, OPS(op, other)),
                   "operation %u returned %s, but %s (operation %u)", op, show_element(k->h, op, row).text, what, other);
 }
 
@@ -272,7 +272,7 @@ bool is_sequential_writes(const struct history *h) {
 }
 
 static void report_missing(struct key_check *k, uint32_t op, struct value found, uint32_t place) {
-    buffer_printf(finding_start(&k->finding, 0, NULL, &op, 1),
+    buffer_printf(finding_start(&k->finding, 0, CAUSE_FAILED, &op, 1),
                   "read %u found %s, but row %u is missing, although it had been inserted earlier", op,
                   show_value(k->h, found).text, place + 1);
 }
@@ -353,8 +353,7 @@ static void report_unwritten(struct reverse *r, uint32_t read, struct value v) {
     for (uint32_t op = 0; op < h->count && count == 1; op++)
         if (h->f[op] == OP_WRITE && h->key[op] == r->k->key && history_value_equal(h, h->argument[op], v))
             ops[count++] = op;
-    struct buffer *why =
-        finding_start(&r->k->finding, 1, "a read returned a value that had not been written", ops, count);
+    struct buffer *why = finding_start(&r->k->finding, 1, CAUSE_UNEXPECTED_VALUE, ops, count);
     buffer_printf(why, "read %u saw %s", read, show_value(h, v).text);
     if (count == 1)
         buffer_printf(why, ", which nobody wrote");
@@ -366,8 +365,7 @@ static void report_unwritten(struct reverse *r, uint32_t read, struct value v) {
 
 static void report_reversed(struct reverse *r, uint32_t read, const struct write *seen, const struct write *missing) {
     const struct history *h = r->k->h;
-    buffer_printf(finding_start(&r->k->finding, 2, "a read saw a write, but not an earlier one",
-                                OPS(missing->sure, seen->op, read)),
+    buffer_printf(finding_start(&r->k->finding, 2, CAUSE_CAUSAL_REVERSE, OPS(missing->sure, seen->op, read)),
                   "read %u saw %s but not %s, although write %u had ended before write %u began", read,
                   show_value(h, h->argument[seen->op]).text, show_value(h, h->argument[missing->sure]).text,
                   missing->sure, seen->op);

@@ -254,7 +254,7 @@ static void set_no_order(const struct tables *t, const uint32_t *txns, uint32_t 
     result_ops(out, ops, named);
     result_explain(out, &text);
     out->violations = 1u << G2_ITEM;
-    result_anomaly(out, "no order of the operations explains their reads");
+    result_cause(out, CAUSE_NOT_SEQUENTIAL, "");
     free(ops);
 }
 

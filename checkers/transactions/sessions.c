@@ -5,6 +5,7 @@
 #include "checkers/transactions/internal.h"
 
 enum relation { KNOWN, MONOTONIC_READS, READ_YOUR_WRITES, MONOTONIC_WRITES, WRITES_FOLLOW_READS, RELATIONS };
+/* The names of the guarantees are the details of a cause, so they never change. */
 static const char *const relation_names[RELATIONS] = {
     "the order that is known anyway", "monotonic reads", "read your writes", "monotonic writes", "writes follow reads",
 };
@@ -198,7 +199,7 @@ static void set_broken(const struct sessions *s, struct check_result *out) {
     for (uint32_t r = MONOTONIC_READS; r < RELATIONS; r++)
         if (relations >> r & 1) buffer_printf(&names, "%s%s", names.size ? ", " : "", relation_names[r]);
     result_set(out, VERDICT_INVALID, "%s: broken for %s", buffer_text(&names), key.text);
-    result_anomaly(out, "a session broke a guarantee: %s", buffer_text(&names));
+    result_cause(out, CAUSE_SESSION_GUARANTEE, buffer_text(&names));
     result_ops(out, ops, count);
     result_explain(out, &text);
     buffer_free(&names);

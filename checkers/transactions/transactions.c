@@ -113,7 +113,7 @@ static void set_no_order(const struct tables *t, const char *name, struct check_
     check_print_ops(t->h, ops, count, &text);
     result_set(out, VERDICT_INVALID,
                "not %s: no order of the transactions explains all their reads (all orders were tried)", name);
-    result_anomaly(out, "no order of the transactions explains their reads");
+    result_cause(out, CAUSE_NO_SERIAL_ORDER, "");
     result_ops(out, ops, count);
     result_explain(out, &text);
     free(ops);

@@ -14,10 +14,10 @@ void print_followed_cause(const struct cli *c, const struct check_result *checks
                           const char *run) {
     struct cause *all;
     size_t causes = causes_of_checks(checks, count, &all);
-    if (causes > 1) fprintf(cli_out(c), "cause    %s\n", cause);
+    if (causes > 1) fprintf(cli_out(c), "cause    %s\n", cause_label(cause).text);
     for (size_t i = 0; causes > 1 && i < causes; i++) {
         if (strcmp(all[i].text, cause) == 0) continue;
-        fprintf(cli_out(c), "also     %s; to follow that: %s%s%s--cause %zu\n", all[i].text,
+        fprintf(cli_out(c), "also     %s; to follow that: %s%s%s--cause %zu\n", cause_label(all[i].text).text,
                 run ? "harrow shrink " : "", run ? run : "", run ? " " : "", i + 1);
     }
     free(all);
@@ -121,12 +121,13 @@ static int save_smallest(const struct cli *c, const struct shrunk *s, const char
 }
 
 static json_t *shrunk_json(const struct shrunk *s, const struct run_result *stored, const char *smallest) {
-    return json_pack("{s:o, s:o, s:o, s:o, s:I, s:I, s:I, s:I, s:b, s:o, s:I, s:b}", "cause", json_text(s->cause),
-                     "smallest", json_text_or_null(smallest), "run", json_text_or_null(stored->run_id), "report",
-                     json_text_or_null(stored->report_path), "nodes", (json_int_t)s->nodes, "faults",
-                     (json_int_t)s->faults, "operations", (json_int_t)s->ops, "runs", (json_int_t)s->runs,
-                     "stopped_early", s->stopped_early, "undecided", json_text_or_null(s->undecided), "crashes",
-                     (json_int_t)s->crashes, "out_of_time", s->out_of_time);
+    json_t *out =
+        json_pack("{s:o, s:o, s:o, s:I, s:I, s:I, s:I, s:b, s:o, s:I, s:b}", "smallest", json_text_or_null(smallest),
+                  "run", json_text_or_null(stored->run_id), "report", json_text_or_null(stored->report_path), "nodes",
+                  (json_int_t)s->nodes, "faults", (json_int_t)s->faults, "operations", (json_int_t)s->ops, "runs",
+                  (json_int_t)s->runs, "stopped_early", s->stopped_early, "undecided", json_text_or_null(s->undecided),
+                  "crashes", (json_int_t)s->crashes, "out_of_time", s->out_of_time);
+    return json_add_cause(out, s->cause);
 }
 
 /* Writes the test for --write, and adds the keys `test`, `file` and `replay`. */
@@ -160,8 +161,9 @@ int cli_shrink(const struct cli *c, const struct run_options *o, const char *fol
     if (s.interrupted) fprintf(cli_out(c), "note     shrinking was interrupted while it repeated the failing run\n");
     if (failed) return s.interrupted ? 0 : -1;
 
-    if (o->cause && strcmp(o->cause, s.cause) != 0)
-        fprintf(cli_out(c), "note     the run no longer has its stored cause, so harrow kept this one: %s\n", s.cause);
+    if (o->cause && !cause_is(s.cause, o->cause))
+        fprintf(cli_out(c), "note     the run no longer has its stored cause, so harrow kept this one: %s\n",
+                cause_label(s.cause).text);
     print_shrunk_scenario(c, &s);
     char *smallest = NULL;
     failed = folder ? save_smallest(c, &s, folder, &smallest, &stored, e) : 0;

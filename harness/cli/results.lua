@@ -204,7 +204,7 @@ function results.known_causes(out, hunt)
   for _, name in ipairs(list.keys(hunt.known)) do
     local known = hunt.known[name]
     out:line("  %s: %s", name, hunt_report.known_text(known))
-    for _, cause in ipairs(groups_of(known.causes)) do out:line("    cause: %s", cause.name) end
+    for _, cause in ipairs(groups_of(known.causes)) do out:line("    cause: %s", hunt_report.cause_text(cause)) end
     print_common(out, known.common)
   end
 end
@@ -215,7 +215,7 @@ function results.causes(out, hunt)
   out:each(groups_of(hunt.causes), 5, function(cause)
     local others = cause.count > 1 and (" and %d more like it"):format(cause.count - 1) or ""
     out:line("  seed %d%s: %s", cause.seed, others, cause.why)
-    if cause.why:sub(1, #cause.name) ~= cause.name then out:line("    cause: %s", cause.name) end
+    out:line("    cause: %s", hunt_report.cause_text(cause))
     if hunt.seeds_failed > 1 and cause.run then out:line("    stored: %s", cause.run) end
     print_common(out, cause.common)
   end)

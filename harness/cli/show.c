@@ -47,25 +47,27 @@ static void print_run_info(const struct run_info *i) {
         printf("verdict   %s\nwhy       %s\n", cli_verdict_text(cli_parse_verdict(i->verdict), stdout), i->detail);
 }
 
-static json_t *causes_json(const struct stored_run *r) {
+static void add_causes(const struct stored_run *r, json_t *root) {
     struct cause *all;
-    json_t *list = json_array();
-    for (size_t i = 0, count = causes_of_checks(r->checks, r->rows_count, &all); i < count; i++)
-        json_array_append_new(list, json_text(all[i].text));
+    json_t *wordings = json_array(), *ids = json_array();
+    for (size_t i = 0, count = causes_of_checks(r->checks, r->rows_count, &all); i < count; i++) {
+        json_array_append_new(wordings, json_text(cause_wording(all[i].text).text));
+        json_array_append_new(ids, json_text_or_null(cause_title(all[i].text) ? all[i].text : NULL));
+    }
+    json_object_update_new(root, json_pack("{s:o, s:o}", "causes", wordings, "cause_ids", ids));
     free(all);
-    return list;
 }
 
 static void print_causes(const struct stored_run *r) {
-    json_t *cause, *all = causes_json(r);
-    size_t i;
-    json_array_foreach(all, i, cause) {
-        if (json_array_size(all) == 1)
-            printf("cause     %s\n", json_string_value(cause));
+    struct cause *all;
+    for (size_t i = 0, count = causes_of_checks(r->checks, r->rows_count, &all); i < count; i++) {
+        struct cause_text label = cause_label(all[i].text);
+        if (count == 1)
+            printf("cause     %s\n", label.text);
         else
-            printf("cause %-3zu %s%s\n", i + 1, json_string_value(cause), i ? "" : " (the run stands for this one)");
+            printf("cause %-3zu %s%s\n", i + 1, label.text, i ? "" : "; the run stands for this one");
     }
-    json_decref(all);
+    free(all);
 }
 
 static void print_operation_table(const struct stored_run *r) {
@@ -165,7 +167,7 @@ static void show_json(const struct cli *c, const struct stored_run *r) {
     for (size_t i = 0; i < r->rows_count; i++)
         json_add_location(json_array_get(checks, i), r->checks[i].lies_in, r->checks[i].seen_through);
     json_object_set_new(root, "checks", checks);
-    json_object_set_new(root, "causes", causes_json(r));
+    add_causes(r, root);
     json_object_set_new(root, "findings", findings_json(r->history));
     json_object_set_new(root, "operations", json_integer(r->history->count));
     cli_print_json(c, root);

@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "harness/run/result/verdict.h"
 
 static void show_progress(uint64_t runs, double share_of_budget) {
     progress_show("trying forms of the test on fresh seeds: %lu runs, %.0f %% of the budget", runs,
@@ -48,10 +49,10 @@ int cli_write_test(const struct cli *c, const struct shrunk *s, uint64_t deadlin
     print_test(c, &t, ns_to_seconds(monotonic_ns() - start_ns));
     int failed = file_replace(how.path, &t.text, e);
     *seed = t.seed;
-    *out = json_pack("{s:o, s:o, s:I, s:I, s:I, s:b, s:s, s:I, s:o}", "cause", json_text(r->cause), "check",
-                     json_text(r->check), "failed", (json_int_t)r->failed, "tried", (json_int_t)r->tried, "seeds",
-                     (json_int_t)r->seeds, "weak", r->is_weak, "form", t.form, "runs", (json_int_t)t.runs, "forms",
-                     t.forms);
+    *out = json_pack("{s:o, s:I, s:I, s:I, s:b, s:s, s:I, s:o}", "check", json_text(r->check), "failed",
+                     (json_int_t)r->failed, "tried", (json_int_t)r->tried, "seeds", (json_int_t)r->seeds, "weak",
+                     r->is_weak, "form", t.form, "runs", (json_int_t)t.runs, "forms", t.forms);
+    json_add_cause(*out, r->cause);
     buffer_free(&t.text);
     return failed;
 }

@@ -93,15 +93,16 @@ static void clean_up_run(struct runner *r, bool failed) {
 static void name_failed_start(const struct runner *r, struct run_result *out) {
     if (r->seen.exits_count == 0 || !r->seen.exits[0].place.cause) return;
     struct phrase location = location_prefix(&(struct check_result){.lies_in = 1u << r->seen.exits[0].node});
-    char name[CAUSE_BYTES], *lasting = without_positions(r->seen.exits[0].place.cause);
-    format_cause(name, sizeof name, "%sstart: a node crashed: %s", location.text, r->seen.exits[0].place.cause);
-    format_cause(out->cause, sizeof out->cause, "%sstart: a node crashed: %s", location.text, lasting);
-    free(lasting);
+    struct phrase check = show("%sstart", location.text);
+    const char *place = r->seen.exits[0].place.cause;
+    char name[WORDING_BYTES];
+    format_cause(name, sizeof name, "%s: %s%s", check.text, cause_kind_wording(CAUSE_CRASH, "").text, place);
+    format_crash(out->cause, check.text, CAUSE_CRASH, place);
 
     const struct service *service = service_of_node(&r->target->services, r->seen.exits[0].node);
     struct known_causes known = third_party_known_causes(r->target->file);
     uint32_t nodes = service ? service->nodes : 0;
-    out->known.entries = known_causes_matching(&known, name, nodes) | known_causes_matching(&known, out->cause, nodes);
+    out->known.entries = known_causes_matching(&known, out->cause, name, nodes);
 }
 
 static bool has_new_start_crash(const struct runner *r) {

@@ -114,7 +114,7 @@ struct known_result {      /* which of a run's violations the target file lists 
 struct run_result {
     enum verdict verdict;
     char *why;               /* the reason for the verdict, in one line; the result owns this and all pointers below */
-    char cause[CAUSE_BYTES]; /* equal for runs that failed in the same way: the check, and its anomaly or invariant */
+    char cause[CAUSE_BYTES]; /* its id (base/causes.h), which is equal for runs that failed in the same way */
     char invariant[64];      /* the name of the invariant that failed, or "" */
     bool follows_cause;      /* another check would have decided, but for run_options.cause */
     bool is_regression;      /* the scenario is a regression test */

@@ -1,7 +1,6 @@
 /* Recognizes a failed run as a known bug: by the operations that its check names, and by the servers' own logs. */
 #include "harness/cli/bench/known_bugs.h"
 
-#include "checkers/anomalies.h"
 #include "history/lists.h"
 
 #define NO_OP UINT32_MAX
@@ -249,8 +248,8 @@ const struct known_system known_systems[] = {
     {0}};
 
 static bool has_cause(const struct check_result *check, const char *cause) {
-    size_t size = strlen(check->anomaly), wanted = strlen(cause);
-    return strcmp(check->name, cause) == 0 || (size >= wanted && strcmp(check->anomaly + size - wanted, cause) == 0);
+    size_t size = strcspn(check->cause, ":");
+    return strcmp(check->name, cause) == 0 || (size == strlen(cause) && memcmp(check->cause, cause, size) == 0);
 }
 
 const struct known_bug *known_bug_of(const struct known_system *system, const struct failed_run *run) {

@@ -108,11 +108,9 @@ static const struct field mistake_fields[] = {
     {0},
 };
 static const struct field early_fields[] = {
-    {FIELD(early_violation, detail, AS_STRING)},
-    {FIELD(early_violation, anomaly, AS_STRING)},
-    {FIELD(early_violation, check, AS_INTEGER)},
-    {FIELD(early_violation, found_ns, AS_INTEGER)},
-    {0},
+    {FIELD(early_violation, detail, AS_STRING)},    {FIELD(early_violation, anomaly, AS_STRING)},
+    {FIELD(early_violation, cause, AS_STRING)},     {FIELD(early_violation, check, AS_INTEGER)},
+    {FIELD(early_violation, found_ns, AS_INTEGER)}, {0},
 };
 static const struct field store_fields[] = {
     {FIELD(store_facts, limits_reached, AS_STRING)},

@@ -1,6 +1,7 @@
 /* Facts: how nodes ended, which failures they reported, and what faults delivered to them. */
 #pragma once
 
+#include "base/causes.h"
 #include "base/cluster/services.h"
 #include "harness/worlds/node_events.h"
 #include "history/history.h"
@@ -60,5 +61,5 @@ const char *exit_excuse(const struct facts *f, const struct node_exit *x);
 const char *failure_excuse(const struct facts *f, const struct node_failure *failure); /* the same */
 /* Whether an exit or a default failure without an excuse has a report or a stack, which shows a bug of the program. */
 bool has_unexcused_crash(const struct facts *f);
-/* Sets the anomaly to "EVENT: " and the cause of an exit, which must be one of f->exits.exits. */
-void name_exit(const struct facts *f, const struct node_exit *x, const char *event, struct check_result *out);
+/* Sets a cause of this kind, whose detail names the exit. That must be one of f->exits.exits. */
+void name_exit(const struct facts *f, const struct node_exit *x, enum cause_kind kind, struct check_result *out);

@@ -8,7 +8,6 @@
 #include "nemesis/process/crash.h"
 
 #define EXITS_NAMED_MAX 3u
-#define CRASHED "a node crashed"
 #define MAY_CRASH_ADVICE "If a crash is by design, add a pattern for it to may_crash in the target file.\n"
 #define LOG_LINE_KINDS (1u << FAILURE_LINE | 1u << FAILURE_PANIC)
 
@@ -33,10 +32,10 @@ struct check_result invariants_check(const struct facts *f) {
     if (x->invariant && x->violation) {
         struct check_result out = check_result_new(name, VERDICT_INVALID, "%s: %s", x->invariant, x->violation);
         snprintf(out.rule, sizeof out.rule, "%s", x->invariant);
-        anomaly_append(&out, x->invariant, strlen(x->invariant));
+        cause_append(&out, CAUSE_INVARIANT, x->invariant, strlen(x->invariant));
         if (!x->names_cause) return out;
-        anomaly_append(&out, ": ", 2);
-        anomaly_append(&out, x->violation, node_message_summary_size(x->violation));
+        cause_append(&out, CAUSE_INVARIANT, ": ", 2);
+        cause_append(&out, CAUSE_INVARIANT, x->violation, node_message_summary_size(x->violation));
         return out;
     }
 
@@ -53,16 +52,17 @@ struct check_result invariants_check(const struct facts *f) {
     return check_result_valid(name, events, "%lu events checked", x->events);
 }
 
-void name_log_line(struct check_result *out, const char *event, const char *line) {
-    struct buffer kind = {0};
+void name_log_line(struct check_result *out, enum cause_kind kind, const char *line) {
+    struct buffer message = {0};
     char *words = xstrdup(line), *mark = strstr(words, "\u2026");
     if (mark && strcmp(mark, "\u2026") == 0) *mark = 0; /* that the line was cut is no part of the cause */
-    log_kind(words, &kind);
+    log_kind(words, &message);
     free(words);
-    result_anomaly(out, "%s: %s", event, kind.size ? (char *)kind.data : "no message");
+    result_cause(out, kind, message.size ? (char *)message.data : "no message");
     *out->crash = 0;
     mark_if_cut(out->anomaly, sizeof out->anomaly);
-    buffer_free(&kind);
+    result_cause(out, kind, out->anomaly + strlen(cause_kind_wording(kind, "").text)); /* the id is cut alike */
+    buffer_free(&message);
 }
 
 static enum verdict exit_verdict(const struct facts *f, const struct node_exit *x) {
@@ -78,15 +78,22 @@ static bool has_crashed_at(const struct facts *f, const struct failure_place *pl
     return false;
 }
 
-/* One panic can fail `logs`, `exits` and `recovers`. All three then get the cause of the exit. */
-static void name_place(const struct facts *f, const char *event, const struct failure_place *place,
-                       struct check_result *out) {
-    char *lasting = without_positions(place->cause);
-    bool is_exit = has_crashed_at(f, place);
-    format_cause(out->anomaly, sizeof out->anomaly, "%s: %s", event, place->cause);
-    format_cause(out->crash, sizeof out->crash, "%s: %s: %s", is_exit ? "exits" : out->name, is_exit ? CRASHED : event,
-                 lasting);
+/* A long place is cut as in the wording of the cause, because the id must determine the wording. */
+void format_crash(char id[CAUSE_BYTES], const char *check, enum cause_kind kind, const char *place) {
+    char wording[WORDING_BYTES], *lasting = without_positions(place);
+    struct phrase start = show("%s: %s", check, cause_kind_wording(kind, "").text);
+    format_cause(wording, sizeof wording, "%s%s", start.text, lasting);
+    const char *detail = wording + strnlen(wording, strlen(start.text));
+    format_cause(id, CAUSE_BYTES, "%s/%s: %s", check, cause_rows[kind].id, detail);
     free(lasting);
+}
+
+/* One panic can fail `logs`, `exits` and `recovers`. All three then get the cause of the exit. */
+static void name_place(const struct facts *f, enum cause_kind kind, const struct failure_place *place,
+                       struct check_result *out) {
+    bool is_exit = has_crashed_at(f, place);
+    format_cause(out->anomaly, sizeof out->anomaly, "%s%s", cause_kind_wording(kind, "").text, place->cause);
+    format_crash(out->crash, is_exit ? "exits" : out->name, is_exit ? CAUSE_CRASH : kind, place->cause);
 }
 
 /*| @term crash-names [checks/check-details]
@@ -131,9 +138,9 @@ static void name_place(const struct facts *f, const char *event, const struct fa
 
 /* An exit without a place is named after the first failure that the node has logged since its previous exit, such as a
  * panic, because the last line is then a part of the stack trace. */
-void name_exit(const struct facts *f, const struct node_exit *x, const char *event, struct check_result *out) {
+void name_exit(const struct facts *f, const struct node_exit *x, enum cause_kind kind, struct check_result *out) {
     if (x->place.cause) {
-        name_place(f, event, &x->place, out);
+        name_place(f, kind, &x->place, out);
         return;
     }
     const char *line = *x->last_line ? x->last_line : history_text(f->history, x->text);
@@ -146,7 +153,7 @@ void name_exit(const struct facts *f, const struct node_exit *x, const char *eve
             logged->time_ns <= x->time_ns)
             line = history_text(f->history, logged->text);
     }
-    name_log_line(out, event, line);
+    name_log_line(out, kind, line);
 }
 
 /* A plain exit has no headline. A panic is both a logged failure and an exit, and gets one note. */
@@ -218,7 +225,7 @@ struct check_result exits_check(const struct facts *f) {
     if (out.verdict == VERDICT_UNKNOWN) out.reason = "harrow cannot tell who sent a SIGKILL";
     if (out.verdict != VERDICT_INVALID) return out;
 
-    name_exit(f, worst, CRASHED, &out);
+    name_exit(f, worst, CAUSE_CRASH, &out);
     struct buffer text = {0};
     crash_list_print(f, &text);
     if (worst->place.cause && !worst->place.stack && signal_is_crash(worst->signal) && f->setup.machine.real_time)
@@ -254,10 +261,10 @@ static struct check_result describe_failure(const struct facts *f, const char *n
     else if (place->stack)
         detail_append(&out, " at %.*s", (int)strcspn(place->stack, "\n"), place->stack);
     if (failure->place.cause)
-        name_place(f, "a node logged a failure", &failure->place, &out);
+        name_place(f, CAUSE_LOGGED_FAILURE, &failure->place, &out);
     else if (LOG_LINE_KINDS >> failure->kind & 1)
-        name_log_line(&out, "a node logged a failure", text);
-    if (failure->kind == FAILURE_ASSERTION) anomaly_append(&out, text, (size_t)summary);
+        name_log_line(&out, CAUSE_LOGGED_FAILURE, text);
+    if (failure->kind == FAILURE_ASSERTION) cause_append(&out, CAUSE_ASSERTION, text, (size_t)summary);
     return out;
 }
 

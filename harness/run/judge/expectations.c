@@ -21,7 +21,7 @@ static struct check_result report_failure(const struct facts *f, struct expectat
     struct check_result out =
         check_result_new(name, VERDICT_INVALID, "%s (%lu of %lu failed)", text, total.failed, total.stated);
     free(text);
-    result_anomaly(&out, "an expectation did not hold");
+    result_cause(&out, CAUSE_EXPECTATION, "");
     result_period(&out, x->failed_ns, x->failed_ns);
     if (!certain) downgrade_to_unknown(&out, "%s at that time; %s", f->late.cause, f->late.cure);
     return out;

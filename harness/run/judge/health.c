@@ -214,9 +214,9 @@ struct later_services health_later_services(const struct recovery_facts *v, cons
     return later;
 }
 
-static void describe_node(struct check_result *out, uint32_t node, const char *state) {
+static void describe_node(struct check_result *out, uint32_t node, enum cause_kind kind, const char *state) {
     detail_append(out, "%s %s", node_name(node).text, state);
-    result_anomaly(out, "a node %s", state);
+    result_cause(out, kind, "");
 }
 
 static bool answers_status(const struct node_view *n) {
@@ -237,7 +237,7 @@ static bool describe_by_status(const struct health_facts *h, uint32_t node, stru
         answering |= (uint32_t)answers_status(&h->nodes[other]) << other;
     }
     if (leaders & ~not_ready) {
-        describe_node(out, node, "is stuck");
+        describe_node(out, node, CAUSE_NODE_STUCK, "is stuck");
         detail_append(out, ": %s leads, but this node is not ready to serve requests; see %s/log",
                       node_name(first_of(leaders & ~not_ready)).text, node_name(node).text);
         return true;
@@ -246,7 +246,7 @@ static bool describe_by_status(const struct health_facts *h, uint32_t node, stru
     bool elects = n->led_with || n->service_was_led || group & nodes_with_role(h, ROLE_CANDIDATE);
     if (leaders || !elects || not_ready & ~answering) return false;
     out->nodes = out->lies_in = group;
-    result_anomaly(out, "there is no leader");
+    result_cause(out, CAUSE_NO_LEADER, "");
     detail_append(out, "there is no leader, and %s %s not ready", node_names_of(not_ready).text,
                   mask_count(not_ready) == 1 ? "is" : "are");
     return true;
@@ -256,7 +256,8 @@ static void describe_down(const struct health_facts *h, uint32_t node, struct ch
     if (describe_by_status(h, node, out)) return;
     const struct node_view *n = &h->nodes[node];
     bool runs = n->third_party && !n->exited;
-    describe_node(out, node, runs ? "runs, but is not ready to serve requests" : "is down");
+    describe_node(out, node, runs ? CAUSE_NODE_NOT_READY : CAUSE_NODE_DOWN,
+                  runs ? "runs, but is not ready to serve requests" : "is down");
     if (runs && n->trouble) detail_append(out, ": %s", n->trouble);
     if (runs) detail_append(out, "; see %s/log", node_name(node).text);
     if (runs && n->service) detail_append(out, ". If it is just slow, raise its `recovery`");
@@ -268,7 +269,7 @@ static void describe_behind(const struct recovery_facts *v, const struct health_
     uint32_t node = first_of(p.nodes);
     const struct node_view *n = &h->nodes[node], *m = &h->nodes[p.other];
     if (n->third_party) {
-        describe_node(out, node, "has not caught up");
+        describe_node(out, node, CAUSE_NOT_CAUGHT_UP, "has not caught up");
         detail_append(out, ": it reports index %lu, and its group had reached %lu", n->applied_index,
                       index_owed(v, h, node));
         return;
@@ -276,7 +277,7 @@ static void describe_behind(const struct recovery_facts *v, const struct health_
     const char *only = n == m ? "only " : "";
     detail_append(out, "%s has %lu log entries and applied %s%lu", node_name(node).text, n->last_index, only,
                   n->applied_index);
-    result_anomaly(out, "a node has N log entries and applied %sN", only);
+    result_cause(out, n == m ? CAUSE_UNAPPLIED_ENTRIES : CAUSE_LOG_BEHIND, "");
     if (n != m)
         detail_append(out, "; %s%s has %lu and applied %lu", m->role == ROLE_LEADER ? "the leader " : "",
                       node_name(p.other).text, m->last_index, m->applied_index);
@@ -291,29 +292,32 @@ void health_describe(const struct recovery_facts *v, const struct health_facts *
     case HEALTH_GOOD: break;
     case HEALTH_NO_MEMBER:
     case HEALTH_NO_LEADER:
-        result_anomaly(out, p.nodes ? "there is no leader" : "no member is alive");
-        detail_append(out, "%s", out->anomaly);
+        result_cause(out, p.nodes ? CAUSE_NO_LEADER : CAUSE_NO_MEMBER, "");
+        detail_append(out, p.nodes ? "there is no leader" : "no member is alive");
         if (n->led_with && p.nodes != h->members) detail_append(out, " among %s", node_names_of(p.nodes).text);
         break;
     case HEALTH_DOWN: describe_down(h, node, out); break;
-    case HEALTH_PAUSED: describe_node(out, node, "is paused"); break;
-    case HEALTH_SILENT: describe_node(out, node, "runs, but no longer reports its status"); break;
-    case HEALTH_NO_INDEX: describe_node(out, node, "no longer reports an index, so it may be behind"); break;
+    case HEALTH_PAUSED: describe_node(out, node, CAUSE_NODE_PAUSED, "is paused"); break;
+    case HEALTH_SILENT: describe_node(out, node, CAUSE_NO_STATUS, "runs, but no longer reports its status"); break;
+    case HEALTH_NO_INDEX:
+        describe_node(out, node, CAUSE_NO_INDEX, "no longer reports an index, so it may be behind");
+        break;
     case HEALTH_SEVERAL_LEADERS:
-        result_anomaly(out, "N nodes claim to be the leader");
+        result_cause(out, CAUSE_SEVERAL_LEADERS, "");
         detail_append(out, "%u nodes claim to be the leader: %s", mask_count(p.nodes), node_names_of(p.nodes).text);
         if (n->third_party && !n->leaders)
             detail_append(out, "; if they lead different shards, let `status` return their `group`");
         break;
     case HEALTH_NOT_FOLLOWING:
-        describe_node(out, node, p.other == NODE_NONE ? "follows no leader" : "does not follow the leader");
+        describe_node(out, node, p.other == NODE_NONE ? CAUSE_LEADERLESS_NODE : CAUSE_WRONG_LEADER,
+                      p.other == NODE_NONE ? "follows no leader" : "does not follow the leader");
         if (p.other != NODE_NONE) detail_append(out, " %s", node_name(p.other).text);
         break;
     case HEALTH_BEHIND: describe_behind(v, h, p, out); break;
     case HEALTH_DIVERGED:
         out->nodes |= 1u << p.other;
         out->awaited = AWAITED_EQUAL_STATES;
-        result_anomaly(out, "two nodes applied the same entries, but their states differ");
+        result_cause(out, CAUSE_DIVERGENT_REPLICAS, "");
         detail_append(out, "%s and %s applied the same %lu entries, but their states differ", node_name(node).text,
                       node_name(p.other).text, n->applied_index);
         break;

@@ -116,10 +116,11 @@ static void run_checks(const struct judge *j, struct check_list *c) {
     checks_insert(c, settings.verdict == VERDICT_VALID ? c->count : 0, settings, TRAIT_IN_SUMMARY);
 }
 
+/* The summary of the message is the detail of the cause, so only the advice after it may ever be reworded. */
 static struct check_result protocol_check(const struct mistake_facts *m) {
     struct check_result out =
         check_result_new("protocol", m->certain ? VERDICT_INVALID : VERDICT_UNKNOWN, "%s", m->text);
-    anomaly_append(&out, m->text, node_message_summary_size(m->text));
+    cause_append(&out, CAUSE_PROTOCOL_ERROR, m->text, node_message_summary_size(m->text));
     if (m->last_lines && m->certain) out.explanation = xstrdup(m->last_lines);
     if (m->last_lines && !m->certain) detail_append(&out, "\n%s", m->last_lines);
     return out;
@@ -148,7 +149,8 @@ static void keep_early_violation(const struct setup_facts *s, struct check_list 
     for (struct listed_check *k = c->items; s->early.detail && k < c->items + c->count; k++) {
         if (!k->source || k->source - s->checks != s->early.check || k->result.verdict != VERDICT_UNKNOWN) continue;
         struct check_result found = check_result_new(k->result.name, VERDICT_INVALID, "%s", s->early.detail);
-        if (s->early.anomaly) result_anomaly(&found, "%s", s->early.anomaly);
+        if (s->early.cause) snprintf(found.cause, sizeof found.cause, "%s", s->early.cause);
+        if (s->early.anomaly) snprintf(found.anomaly, sizeof found.anomaly, "%s", s->early.anomaly);
         result_caveat(&found,
                       "found at %.1f s, but the check of the whole history did not finish; --fail-fast ends the run "
                       "there, and shows the operations",

@@ -2,7 +2,7 @@
  * has only the clients' view, and the bug may be in any service behind the one that answered them. */
 #include "harness/run/judge/judge.h"
 
-#define SERVICES_NAMED_MAX 2u /* more would leave a cause no room for the anomaly */
+#define SERVICES_NAMED_MAX 2u /* more would leave a cause no room for its detail */
 
 void locate_violation(const struct facts *f, struct check_result *c) {
     bool is_violation = c->verdict == VERDICT_INVALID;
@@ -11,6 +11,7 @@ void locate_violation(const struct facts *f, struct check_result *c) {
     c->seen_through = is_violation && !s ? services_serving_nodes(&f->application) : 0;
 }
 
+/* This is a part of the id of a cause, so its words never change. */
 struct phrase location_prefix(const struct check_result *c) {
     struct phrase names = {""};
     uint32_t count = 0;

@@ -9,7 +9,8 @@
 struct standstill {
     struct range ns;
     uint64_t from_ns, until_ns;
-    const char *text, *anomaly; /* the anomaly is NULL if the cluster may not be to blame */
+    const char *text;
+    enum cause_kind cause; /* CAUSE_FAILED if the cluster may not be to blame */
     uint32_t nodes;
 };
 
@@ -28,7 +29,7 @@ static struct standstill ignored_change(const struct facts *f) {
                                m->ignored_from_ns,
                                m->ignored_until_ns,
                                m->ignored_text,
-                               "a change was not made"};
+                               CAUSE_IGNORED_CHANGE};
 }
 
 /* The wait after the faults counts as 0 if the membership settles. Otherwise it has no upper bound, and it proves a
@@ -43,14 +44,14 @@ static struct standstill ignored_change(const struct facts *f) {
 static struct standstill final_standstill(const struct facts *f) {
     const struct member_facts *m = &f->recovery.members;
     if (!m->differing && !m->unlisted && !m->joint && !m->open) return (struct standstill){0};
-    const char *anomaly = m->differing  ? "the nodes disagree on the members"
-                          : m->unlisted ? NULL
-                          : m->joint    ? "the configuration stays joint"
-                          : m->asking   ? "a change hangs"
-                                        : NULL;
-    uint64_t least_ns = anomaly ? time_between(&f->late, m->from_ns, m->until_ns).least + 1 : 0;
+    enum cause_kind cause = m->differing  ? CAUSE_DIVERGENT_MEMBERS
+                            : m->unlisted ? CAUSE_FAILED
+                            : m->joint    ? CAUSE_STUCK_JOINT
+                            : m->asking   ? CAUSE_STUCK_CHANGE
+                                          : CAUSE_FAILED;
+    uint64_t least_ns = cause != CAUSE_FAILED ? time_between(&f->late, m->from_ns, m->until_ns).least + 1 : 0;
     return (struct standstill){{least_ns, UNBOUNDED}, m->from_ns, m->until_ns,
-                               m->state_text,         anomaly,    m->differing ? m->differing : m->unlisted};
+                               m->state_text,         cause,      m->differing ? m->differing : m->unlisted};
 }
 
 static void append_outcomes(const struct history *h, struct check_result *out) {
@@ -88,8 +89,8 @@ static void describe_standstill(const struct facts *f, const struct standstill *
                   ns_to_seconds(s->until_ns - s->from_ns));
     result_period(out, s->from_ns, s->until_ns);
     out->nodes = s->nodes;
-    if (!s->anomaly) return;
-    result_anomaly(out, "%s", s->anomaly);
+    if (s->cause == CAUSE_FAILED) return;
+    result_cause(out, s->cause, "");
     if (out->verdict == VERDICT_UNKNOWN) detail_append(out, ", but %s; %s", f->late.cause, f->late.cure);
 }
 
@@ -105,8 +106,8 @@ struct check_result members_check(const struct facts *f) {
     if (!m->changes) return NOTHING_TO_REPORT;
     struct check_result out = check_result_new("members", VERDICT_INVALID, "%s", "");
     if (m->has_conflict) {
-        result_anomaly(&out, "two nodes committed different members at one index");
-        detail_append(&out, "%s", m->conflict_text ? m->conflict_text : out.anomaly);
+        result_cause(&out, CAUSE_CONFLICTING_MEMBERS, "");
+        detail_append(&out, "%s", m->conflict_text ? m->conflict_text : "two nodes committed different members");
         return out;
     }
 

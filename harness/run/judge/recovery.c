@@ -121,10 +121,10 @@ static void judge_dead_nodes(struct judgement *j, const struct health_facts *h) 
     append_times(f, (struct wait){.from_ns = f->recovery.healed_ns, .until_ns = h->wait.until_ns}, &out);
 
     /* Only a process has a last line. A simulated replica that cannot start has no exit, just this message. */
-    name_log_line(&out, "a node stays down", message);
+    name_log_line(&out, CAUSE_STAYS_DOWN, message);
     for (size_t i = 0; i < f->exits.exits_count; i++) {
         const struct node_exit *x = &f->exits.exits[i];
-        if (x->node == node && *x->last_line) name_exit(f, x, "a node stays down", &out);
+        if (x->node == node && *x->last_line) name_exit(f, x, CAUSE_STAYS_DOWN, &out);
     }
     struct range down = {h->wait.until_ns - f->recovery.healed_ns + 1, UNBOUNDED};
     j->floor = range_max(j->floor, down);
@@ -171,7 +171,7 @@ static void judge_crash_loops(struct judgement *j) {
         detail_append(&out, "%s keeps exiting, %u times since the faults ended; the last time: %s",
                       node_name(node).text, crashes, history_text(f->history, last->text));
         append_times(f, (struct wait){.from_ns = f->recovery.healed_ns, .until_ns = last->time_ns}, &out);
-        name_exit(f, last, "a node stays down", &out);
+        name_exit(f, last, CAUSE_STAYS_DOWN, &out);
         keep_if_worst(j, ns, out);
     }
 }
@@ -348,7 +348,7 @@ static void judge_final_reads(struct judgement *j) {
     if (is_unserved(q)) {
         struct check_result out = blank_result();
         out.nodes = q->node == NODE_NONE ? 0 : 1u << q->node;
-        result_anomaly(&out, "final reads fail");
+        result_cause(&out, CAUSE_FAILED_FINAL_READS, "");
         detail_append(&out, "%u final read%s failed after %u tr%s; the first one, %s: %s", reads->failed,
                       plural(reads->failed), q->tries, q->tries == 1 ? "y" : "ies",
                       (out.nodes ? show("on %s", node_name(q->node).text) : show("of key %s", or_empty(q->key))).text,
@@ -392,7 +392,7 @@ static void judge_probe(struct judgement *j, const struct request_wait *q) {
         return;
     }
     out.nodes = q->node == NODE_NONE ? 0 : 1u << q->node;
-    result_anomaly(&out, "no %s succeeds through %s node", name, out.nodes ? "a" : "any");
+    result_cause(&out, out.nodes ? CAUSE_NODE_UNAVAILABLE : CAUSE_CLUSTER_UNAVAILABLE, name);
     detail_append(&out, "no %s%s%s succeeds through %s; the last try: %s", name, q->key ? " of key " : "",
                   or_empty(q->key), out.nodes ? node_names_of(out.nodes).text : "any node", or_empty(q->error));
     if (q->last_nodes) {
@@ -448,7 +448,7 @@ static void judge_digests(struct judgement *j) {
     struct check_result out = blank_result();
     out.nodes = out.lies_in = 1u << p.first | 1u << p.second;
     if (p.kind == DIGESTS_DIFFER) {
-        result_anomaly(&out, "the states of two nodes differ");
+        result_cause(&out, CAUSE_DIVERGENT_DIGESTS, "");
         out.awaited = AWAITED_EQUAL_STATES;
         detail_append(&out, "the states of %s and %s differ%s%s; their digests are %s and %s", node_name(p.first).text,
                       node_name(p.second).text, *version ? " at version " : "", version, or_empty(a->text),
@@ -559,7 +559,7 @@ static struct check_result describe_recovery(const struct facts *f, struct range
     detail_append(&out, "; harrow waited for %s, and the limit is %.1f s", show_time_range(ns).text,
                   ns_to_seconds(v->limit_ns));
     if (verdict == VERDICT_UNKNOWN) append_lateness(f, v->healed_ns, end_ns, &out);
-    result_anomaly(&out, "the recovery takes too long");
+    result_cause(&out, CAUSE_SLOW_RECOVERY, "");
     result_period(&out, v->healed_ns, end_ns);
     return out;
 }

@@ -62,20 +62,7 @@ void mark_if_cut(char *text, size_t size) {
     strcpy(end ? end : text + size - sizeof mark, mark);
 }
 
-void format_cause(char *text, size_t size, const char *format, ...) {
-    va_list arguments;
-    va_start(arguments, format);
-    char *whole = xvformat(format, arguments);
-    va_end(arguments);
-
-    if ((size_t)snprintf(text, size, "%s", whole) >= size) {
-        size_t kept = size - sizeof " ... #12345678";
-        snprintf(text + kept, size - kept, " ... #%08x", (uint32_t)hash_bytes(bytes_str(whole), 0));
-    }
-    free(whole);
-}
-
-void anomaly_append(struct check_result *c, const char *text, size_t size) {
+void cause_append(struct check_result *c, enum cause_kind kind, const char *text, size_t size) {
     for (const char *at = text; at < text + size;) {
         size_t digits = strspn(at + (*at == 'n'), "0123456789");
         bool node = *at == 'n' && digits && (at == text || at[-1] == ' '), number = isdigit((unsigned char)*at);
@@ -83,6 +70,7 @@ void anomaly_append(struct check_result *c, const char *text, size_t size) {
         at += node ? 1 + digits : number ? digits : 1;
     }
     mark_if_cut(c->anomaly, sizeof c->anomaly);
+    result_cause(c, kind, c->anomaly);
 }
 
 void downgrade_to_unknown(struct check_result *c, const char *format, ...) {

@@ -13,14 +13,13 @@ struct check_result check_result_valid(const char *name, struct judged evidence,
 struct check_result check_note(const char *name, const char *format, ...) PRINTF_LIKE(2, 3);
 /* Sets the measurement, and the verdict that follows from it. */
 void result_decide(struct check_result *out, struct measurement m, struct judged evidence);
-/* Appends text to the anomaly with "a node" for each node and N for each number, which differ between similar runs. */
-void anomaly_append(struct check_result *c, const char *text, size_t size);
+/* For a kind whose wording is only its detail: appends text to that, with "a node" for each node and N for each number,
+ * which differ between similar runs. */
+void cause_append(struct check_result *c, enum cause_kind kind, const char *text, size_t size);
 struct check_result as_weakened(struct check_result c); /* sets check_result.weakened */
 void detail_append(struct check_result *c, const char *format, ...) PRINTF_LIKE(2, 3);
 void downgrade_to_unknown(struct check_result *c, const char *reason, ...) PRINTF_LIKE(2, 3); /* from invalid */
 void mark_if_cut(char *text, size_t size); /* ends a text that fills its buffer with a whole word and "..." */
-/* Like snprintf, but a text that is cut ends with a hash of all of it, so that different causes stay different. */
-void format_cause(char *text, size_t size, const char *format, ...) PRINTF_LIKE(3, 4);
 /* Returns a copy that owns its memory, of a result that fields_from_json has read. */
 struct check_result check_result_restore(const struct check_result *stored);
 

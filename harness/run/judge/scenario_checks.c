@@ -230,7 +230,7 @@ static void restore_operations(const struct history *h, const uint32_t *order, s
     c->explanation = (char *)text.data;
     c->picture = NULL;
     c->table_line = 0;
-    result_anomaly(c, "a read returned a state that never existed");
+    result_cause(c, CAUSE_IMPOSSIBLE_STATE, "");
 }
 
 static void check_with_early_reads(const struct judge *j, const struct history *h, const struct scenario_check *k,
@@ -364,14 +364,13 @@ static void promises_review(const struct judge *j, const struct scenario_check *
 }
 
 /* Names the violation of a check that has only one rule, or whose rules are the user's. */
-static void name_anomaly(const struct history *h, const struct scenario_check *k, struct check_result *out) {
+static void name_cause(const struct history *h, const struct scenario_check *k, struct check_result *out) {
     if (out->ops_count && !scenario_check_traits(k)) {
         uint32_t last = out->ops[0];
         for (const uint32_t *op = out->ops; op < out->ops + out->ops_count; op++)
             if (h->status[*op] == OP_OK && (h->status[last] != OP_OK || h->complete_ns[*op] > h->complete_ns[last]))
                 last = *op;
-        const char *function = history_function_name(h, h->f[last]);
-        result_anomaly(out, "%s %s had an impossible result", article_for(function), function);
+        result_cause(out, CAUSE_IMPOSSIBLE_RESULT, history_function_name(h, h->f[last]));
     }
 }
 
@@ -408,7 +407,7 @@ struct check_result scenario_check_judge(const struct judge *j, const struct sce
     promises_review(j, k, &out);
     note_unreachable_limit(j, k->service.limit_ns, &out);
     note_closed_loop(j, k, &out);
-    if (out.verdict == VERDICT_INVALID && !*out.anomaly) name_anomaly(j->facts->history, k, &out);
+    if (out.verdict == VERDICT_INVALID && !*out.cause) name_cause(j->facts->history, k, &out);
     return out;
 }
 

@@ -59,7 +59,7 @@ struct mistake_facts {      /* how a node program broke Maelstrom's protocol, wh
 
 struct early_violation { /* a permanent one, which harrow found while the run went on */
     const char *detail;  /* NULL if there is none */
-    const char *anomaly;
+    const char *anomaly, *cause;
     uint32_t check; /* an index of setup_facts.checks */
     uint64_t found_ns;
 };

@@ -169,9 +169,9 @@ static void describe_end(const struct facts *f, const struct test_execution *x, 
     if (out->verdict == VERDICT_UNKNOWN)
         out->reason = hangs ? "a test command may need a longer timeout" : "the tests fail without any fault";
     else if (failure && failure->test != NO_STRING)
-        result_anomaly(out, "%s fails", history_text(f->history, failure->test));
+        result_cause(out, CAUSE_FAILED_TEST, history_text(f->history, failure->test));
     else
-        result_anomaly(out, "%s %s", name, hangs ? "hangs" : "fails");
+        result_cause(out, hangs ? CAUSE_HUNG_TEST : CAUSE_FAILED_TEST, name);
 }
 
 /* Whether the test has failed in the execution. Without a name, it stands for the whole command. */
@@ -203,8 +203,8 @@ static struct check_result describe_execution(const struct facts *f, const struc
     struct check_result out = check_result_new("tests", verdict_of(f, x), "%s", name);
     if (broke_assertion(f, x)) {
         detail_append(&out, " broke an assertion: %s", broken); /* perhaps after its end, in the background */
-        result_anomaly(&out, "%s: ", name);
-        anomaly_append(&out, broken, strnlen(broken, x->summary_size));
+        snprintf(out.anomaly, sizeof out.anomaly, "%s: ", name);
+        cause_append(&out, CAUSE_ASSERTION, broken, strnlen(broken, x->summary_size));
     } else if (verdict_of_end(f, x) != VERDICT_VALID) {
         describe_end(f, x, &out);
     } else {

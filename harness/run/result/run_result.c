@@ -160,7 +160,9 @@ static json_t *joined_warnings(const struct run_result *r) {
  *| @option mutant string -- the planted bug, or null
  *| @option verdict string -- `valid`, `invalid` or `unknown`
  *| @option why string -- the reason for the verdict
- *| @option cause string -- the [cause](hunts.md#causes) of a failure, or null
+ *| @option cause string -- the wording of the [cause](hunts.md#causes) of a failure, or null
+ *| @option cause_id string -- its id, or null
+ *| @option cause_title string -- its title, or null
  *| @option service string = absent -- the service in which the failure lies
  *| @option seen_through string[] = absent -- the services through which the failure was seen
  *| @option checks object[] -- the result of each check; see `check-result-json`
@@ -210,7 +212,7 @@ void run_result_json(const struct run_result *r, const struct run_options *o, st
     json_object_set_new(root, "mutant", json_text_or_null(o->mutant));
     json_object_set_new(root, "verdict", json_text(verdict_name(r->verdict)));
     json_object_set_new(root, "why", json_text(r->why));
-    json_object_set_new(root, "cause", json_text_or_null(r->verdict == VERDICT_INVALID ? r->cause : NULL));
+    json_add_cause(root, r->verdict == VERDICT_INVALID ? r->cause : NULL);
     const struct check_result *deciding = run_deciding_check(r);
     if (deciding) json_add_location(root, deciding->lies_in, deciding->seen_through);
     json_object_set_new(root, "checks", run_checks_json(r->checks, r->checks_count));

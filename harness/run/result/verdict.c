@@ -63,6 +63,30 @@ void run_add_unknown(struct run_result *out, const char *name, const char *detai
     run_set_verdict(out, run_deciding_check(out));
 }
 
+static json_t *id_json(const char *cause) {
+    return json_text_or_null(cause && cause_title(cause) ? cause : NULL);
+}
+
+json_t *json_add_cause(json_t *object, const char *cause) {
+    json_object_set_new(object, "cause", cause ? json_text(cause_wording(cause).text) : json_null());
+    json_object_set_new(object, "cause_id", id_json(cause));
+    json_object_set_new(object, "cause_title", json_text_or_null(cause ? cause_title(cause) : NULL));
+    return object;
+}
+
+json_t *causes_by_wording(json_t *by_id) {
+    json_t *out = json_object(), *group;
+    const char *id;
+    json_object_foreach(by_id, id, group) {
+        json_t *key = json_text(cause_wording(id).text);
+        json_object_set(out, json_string_value(key), group);
+        json_object_set_new(group, "id", id_json(id));
+        json_object_set_new(group, "title", json_text_or_null(cause_title(id)));
+        json_decref(key);
+    }
+    return out;
+}
+
 void run_checks_free(struct check_result *checks, size_t count) {
     for (size_t i = 0; i < count; i++) check_result_free(&checks[i]);
     free(checks);

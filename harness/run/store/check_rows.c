@@ -63,6 +63,7 @@ const struct field check_result_fields[] = {
     {FIELD(check_result, caveats, AS_STRING)},
     {FIELD(check_result, reason, AS_STRING)},
     {FIELD(check_result, maybe_fewer, AS_FLAG)},
+    {FIELD(check_result, cause, AS_TEXT)},
     {FIELD(check_result, anomaly, AS_TEXT)},
     {FIELD(check_result, crash, AS_TEXT)},
     {FIELD(check_result, violations, AS_INTEGER)},

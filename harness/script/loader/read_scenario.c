@@ -103,11 +103,11 @@ static void read_expectations(struct fields *outer, struct scenario *out) {
 
 /*| @field Scenario.regression Regression|false [scenarios/scenario-fields]
  *| Makes the scenario a [regression test](hunts.md#regression-tests) for one cause. `--write` sets this field.
- *| @example regression = { cause = "invariants: election quorum", check = "invariants", seeds = 13 }
+ *| @example regression = { cause = "invariants/violated: election quorum", check = "invariants", seeds = 13 }
  *|
  *| @type Regression
  *| What a regression test guards against, and how well.
- *| @option cause string = required -- the [cause](hunts.md#causes) of the failure
+ *| @option cause string = required -- the id of the failure's [cause](hunts.md#causes)
  *| @option check string = required -- the check that failed, which the test must exercise
  *| @option seeds integer = 1 -- the number of seeds that `harrow test` runs at least
  *| @option tried integer = 0 -- the number of fresh seeds on which the test was measured when it was written

@@ -1,6 +1,7 @@
 /* Finds when a simulated run went wrong. It repeats the run up to some time, continues it with other seeds, and counts
  * how many continuations fail for the same cause. It samples more times where that count changes most. */
 #include "base/clock.h"
+#include "harness/run/result/verdict.h"
 #include "harness/search/explain/contrast.h"
 #include "reports/reports.h"
 
@@ -75,7 +76,9 @@ static json_t *time_json(const struct point *p) {
 /*| @term explain-json [json/results]
  *| The result of `harrow explain`, and the contents of `explanation.json`.
  *| @option why string -- the reason why the run is invalid
- *| @option cause string -- the [cause](hunts.md#causes) that is explained
+ *| @option cause string -- the wording of the [cause](hunts.md#causes) that is explained
+ *| @option cause_id string -- its id
+ *| @option cause_title string -- its title
  *| @option states string = absent -- for a broken [rule](log-rules.md): a table of the nodes' states before it
  *| @option nodes integer -- the number of nodes, including spare slots
  *| @option likely seconds -- when the failure became likely. It is null for a third-party system
@@ -127,7 +130,7 @@ static json_t *build_explanation(const struct run_options *o, const struct run_r
                           json_text(r->why), "nodes", (int)(r->nodes + r->spares), "visible", ns_to_seconds(failure_ns),
                           "likely", time_json(first_point_failing(&c, (c.seeds + 1) / 2)), "certain",
                           time_json(certain), "seeds", (int)c.seeds, "curve", points);
-    json_object_set_new(x, "cause", json_text(r->cause));
+    json_add_cause(x, r->cause);
     json_object_set_new(x, "statistical", json_boolean(is_statistical(d)));
     if (is_statistical(d))
         json_object_update_new(x, json_pack("{s:[], s:{s:i, s:[]}}", "steps", "trace", "first_line", 1, "lines"));

@@ -7,6 +7,7 @@
 #include "base/file.h"
 #include "harness/coverage/coverage.h"
 #include "harness/run/result/services.h"
+#include "harness/run/result/verdict.h"
 #include "harness/search/internal.h"
 #include "harness/search/tally.h"
 #include "harness/worlds/hosts/local/namespaces.h"
@@ -105,7 +106,8 @@ static void announce(void *ctx, const struct pool_report *r) {
             fprintf(out, "known    seed %lu: %s\n", seed, known.items[i].name);
     struct pool_report v;
     for (size_t i = 0; pool_failed(r) && report_violation(r, i, &v); i++)
-        if (announces(h, "found", cause_of(&v))) fprintf(out, "found    seed %lu: %s\n", seed, cause_of(&v));
+        if (announces(h, "found", cause_of(&v)))
+            fprintf(out, "found    seed %lu: %s\n", seed, cause_label(cause_of(&v)).text);
     if (pool_failed(r) && *r->run && h->keep_going && stores_new_cause(h, r))
         fprintf(out, "stored   seed %lu: %s\n", seed, r->run);
     if (out) fflush(out);
@@ -128,7 +130,7 @@ static void announce(void *ctx, const struct pool_report *r) {
  *|   hunt still fails if an answer is wrong, replicas diverge, or a different node stays down.
  *| - All checks except `exits`, `logs` and `assertions` report only their worst violation. A known stale read can
  *|   therefore hide a second violation of linearizability in the same run.
- *| - If a known bug crashes a node while the cluster first starts (`start: a node crashed:`), the run tests nothing
+ *| - If a known bug crashes a node while the cluster first starts (`start/crash`), the run tests nothing
  *|   else, so it counts as unknown. */
 
 /* The report describes a known violation only if the run has no other. */
@@ -142,7 +144,7 @@ static void add_known(struct hunt *h, const struct pool_report *r) {
         json_object_set_new(group, "without_progress", json_integer(stuck));
         struct known_cause entry = {.text = known.items[i].text};
         bool is_only_entry = r->known == UINT64_C(1) << i && !pool_failed(r);
-        if (is_only_entry || known_causes_matching(&(struct known_causes){&entry, 1}, r->cause, 0))
+        if (is_only_entry || known_causes_matching(&(struct known_causes){&entry, 1}, r->cause, "", 0))
             add_to_group(h, json_object_get(group, "causes"), r->cause, r);
     }
 }
@@ -388,7 +390,8 @@ static const char *why_unknown(const struct hunt *h, const json_t *untested) {
 static json_t *causes_json(const struct pool_report *r) {
     json_t *causes = json_array();
     struct pool_report v;
-    for (size_t i = 0; report_violation(r, i, &v); i++) json_array_append_new(causes, json_text(cause_of(&v)));
+    for (size_t i = 0; report_violation(r, i, &v); i++)
+        json_array_append_new(causes, json_text(cause_wording(cause_of(&v)).text));
     return causes;
 }
 
@@ -397,20 +400,30 @@ static json_t *failures_json(const struct hunt *h) {
     node_names_use(&target_of(h->options.target)->services); /* only the workers have made runs */
     for (const struct pool_report *f = h->failures; f && f < h->failures + h->failures_count; f++) {
         uint64_t seed = h->batch.seeds.first + f->index;
-        json_array_append_new(array, json_pack("{s:I, s:o, s:o, s:o, s:o}", "seed", (json_int_t)seed, "check",
-                                               json_text(f->check), "cause", json_text(cause_of(f)), "why",
-                                               json_text(f->why), "replay", replay_command_json(&h->options, seed)));
+        json_array_append_new(array,
+                              json_pack("{s:I, s:o, s:o, s:o}", "seed", (json_int_t)seed, "check", json_text(f->check),
+                                        "why", json_text(f->why), "replay", replay_command_json(&h->options, seed)));
         json_t *failure = json_array_get(array, json_array_size(array) - 1);
+        json_add_cause(failure, cause_of(f));
         json_add_location(failure, f->lies_in, f->seen_through);
         json_object_set_new(failure, "causes", causes_json(f));
     }
     return array;
 }
 
-static json_t *replays_of_causes(const struct hunt *h) {
+static json_t *known_json(const struct hunt *h) {
+    json_t *all = json_deep_copy(h->known), *group;
+    const char *name;
+    json_object_foreach(all, name, group) {
+        json_object_set_new(group, "causes", causes_by_wording(json_object_get(group, "causes")));
+    }
+    return all;
+}
+
+static json_t *replays_of_causes(const struct hunt *h, json_t *causes) {
     json_t *replays = json_object(), *group;
     const char *cause;
-    json_object_foreach(h->causes, cause, group) {
+    json_object_foreach(causes, cause, group) {
         json_object_set_new(replays, cause, replay_command_json(&h->options, (uint64_t)json_integer_at(group, "seed")));
     }
     json_object_foreach(h->known, cause, group) {
@@ -457,9 +470,10 @@ static json_t *untested_json(const struct hunt *h) {
  *| @option cut_seeds integer[] -- the seeds whose runs `--for` interrupted
  *| @option failures object[] -- the failures, each with its `seed`, `check`, `why`, and the command `replay` that runs
  *|   the seed again. A seed counts for every check and rule that it breaks: `causes` lists them, and `cause` is the one
- *|   that decided the run
+ *|   that decided the run, with its `cause_id` and `cause_title`
  *| @option first_failure_seed integer -- the lowest seed that failed, or null
- *| @option causes object -- each [cause](hunts.md#causes), with its `check`, `count` and lowest `seed`
+ *| @option causes object -- each [cause](hunts.md#causes), with its `id`, `title`, `check`, `count` and lowest
+ *|   `seed`. The keys are the wordings
  *| @option known object -- the causes that matched each known bug
  *| @option unknown_reasons object -- why runs were unknown
  *| @option undecided_reasons object -- the part of `unknown_reasons` for undecided runs
@@ -505,8 +519,8 @@ json_t *hunt_json(const struct hunt *h, int *status) {
     json_object_set_new(root, "seeds_over_budget", json_integer((json_int_t)h->over_budget));
     json_object_set(root, "cut_seeds", h->cut_seeds);
     json_object_set_new(root, "failures", failures);
-    json_object_set(root, "causes", h->causes);
-    json_object_set(root, "known", h->known);
+    json_object_set_new(root, "causes", causes_by_wording(h->causes));
+    json_object_set_new(root, "known", known_json(h));
     json_object_set(root, "unknown_reasons", h->reasons);
     json_object_set(root, "undecided_reasons", h->undecided_reasons);
     json_object_set(root, "not_exercised_reasons", h->not_exercised_reasons);
@@ -519,10 +533,10 @@ json_t *hunt_json(const struct hunt *h, int *status) {
     json_object_set_new(root, "faults", json_integer((json_int_t)h->faults));
     json_object_set_new(root, "schedules_per_minute", json_real((double)b->totals.done / b->wall_seconds * 60));
     json_object_set_new(root, "interrupted", json_boolean(interrupt_count));
-    json_object_set_new_nocheck(root, UNPRINTED,
-                                json_pack("{s:I, s:I, s:o, s:o}", "first_seed", (json_int_t)b->seeds.first, "ops_ok",
-                                          (json_int_t)h->ops_ok, "replays", replays_of_causes(h), "why_unknown",
-                                          result_text(why)));
+    json_object_set_new_nocheck(
+        root, UNPRINTED,
+        json_pack("{s:I, s:I, s:o, s:o}", "first_seed", (json_int_t)b->seeds.first, "ops_ok", (json_int_t)h->ops_ok,
+                  "replays", replays_of_causes(h, json_object_get(root, "causes")), "why_unknown", result_text(why)));
     if (target_of(h->options.target)->file) add_application(h, root);
     return root;
 }

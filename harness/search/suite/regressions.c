@@ -3,6 +3,8 @@
 
 #include <sys/param.h>
 
+#include "harness/run/result/verdict.h"
+
 /* The seeds of --seed and --seeds are as good as the test's own, except for a weak test, which needs the one that is
  * known to fail. No option makes the test run fewer seeds than its file asks for. */
 void regression_load(const struct suite *s, struct test *t, const struct regression *r) {
@@ -36,7 +38,7 @@ static void add_other_cause(struct test *t, const char *cause, json_int_t seed) 
 void regression_add_run(struct test *t, const struct pool_report *r) {
     struct pool_report v;
     for (size_t i = 0; t->regression.cause && r->verdict == VERDICT_INVALID && report_violation(r, i, &v); i++) {
-        if (strcmp(v.cause, t->regression.cause) == 0)
+        if (cause_is(v.cause, t->regression.cause))
             t->failed_again++;
         else
             add_other_cause(t, v.cause, (json_int_t)(t->options.seed + (uint32_t)r->index));
@@ -51,10 +53,11 @@ bool regression_lacks_seeds(const struct suite *s, const struct test *t) {
 json_t *regression_json(const struct test *t) {
     const struct regression *r = &t->regression;
     if (!r->cause) return json_null();
-    return json_pack("{s:o, s:o, s:I, s:I, s:I, s:b, s:I, s:O}", "cause", json_text(r->cause), "check",
-                     json_text(r->check), "failed", (json_int_t)r->failed, "tried", (json_int_t)r->tried, "seeds",
-                     (json_int_t)r->seeds, "weak", r->is_weak, "failed_now", (json_int_t)t->failed_again,
-                     "other_causes", t->other_causes);
+    json_t *out =
+        json_pack("{s:o, s:I, s:I, s:I, s:b, s:I, s:o}", "check", json_text(r->check), "failed", (json_int_t)r->failed,
+                  "tried", (json_int_t)r->tried, "seeds", (json_int_t)r->seeds, "weak", r->is_weak, "failed_now",
+                  (json_int_t)t->failed_again, "other_causes", causes_by_wording(t->other_causes));
+    return json_add_cause(out, r->cause);
 }
 
 static void describe_other_causes(const struct test *t, struct buffer *out) {
@@ -68,7 +71,7 @@ static void describe_other_causes(const struct test *t, struct buffer *out) {
         }
         group = json_object_get(rest, first);
         buffer_printf(out, "another cause failed %lld of %lu, first seed %lld: %s\n", json_integer_at(group, "count"),
-                      t->done, json_integer_at(group, "seed"), first);
+                      t->done, json_integer_at(group, "seed"), cause_label(first).text);
         json_object_del(rest, first);
     }
     json_decref(rest);
@@ -78,7 +81,7 @@ void regression_describe(const struct test *t, struct buffer *out) {
     const struct regression *r = &t->regression;
     if (!r->cause || t->error) return;
     if (target_of(t->options.target)->has_own_folder) buffer_printf(out, "target: %s\n", t->options.target);
-    buffer_printf(out, "cause: %s\n", r->cause);
+    buffer_printf(out, "cause: %s\n", cause_label(r->cause).text);
     if (r->tried)
         buffer_printf(out, "This cause failed %u of %u seeds when the test was written, and %lu of %lu now.\n",
                       r->failed, r->tried, t->failed_again, t->done);

@@ -325,7 +325,7 @@ static void add_notes(const struct suite *s, json_t *root) {
  *| - `exercised`: the `name` of each check or part of a check, with the number of `seeds` that exercised it.
  *|   The name `skipped: CHECK` counts the seeds that skipped an optional check.
  *| - `regression`: null, or the fields of a [regression test](hunts.md#regression-tests). `failed_now` counts the
- *|   seeds that had its cause, and `other_causes` has the `count` and the lowest `seed` of each other one.
+ *|   seeds that had its cause, and `other_causes` has the `id`, `title`, `count` and lowest `seed` of each other one.
  *| - `notes`: those of this test alone.
  *| - `failures`: each has `replay`, the command that runs its seed again, and `replay_folder`, the command that replays
  *|   the run directory.

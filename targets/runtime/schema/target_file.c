@@ -430,8 +430,8 @@ const struct schema_field target_fields[] = {
     {"logs", SCHEMA_TABLE, AT(logs), .read = logs_read},
     /*| @field Target.known table<string, string> [target-files/target-hunts]
      *| Up to 64 [known failures](hunts.md#known-causes) that do not fail a hunt. Each entry has a name of your
-     *| choice, and a text to look for in the `cause` line of a failure.
-     *| @example known = { ["stale reads"] = "linearizable: a read returned an old value" } */
+     *| choice, and the id of a cause or a part of its detail.
+     *| @example known = { ["stale reads"] = "linearizable/stale-read" } */
     {"known", SCHEMA_MAP, SCHEMA_ITEMS(struct third_party_target, known.items), .item = &known_item,
      .count_offset = offsetof(struct third_party_target, known.count)},
     /*| @field Target.coverage table

@@ -269,7 +269,7 @@ static void an_invariant_ends_the_run_and_decides_though_the_load_is_low(void **
     assert_int_equal(b.result.verdict, VERDICT_INVALID);
     assert_string_equal(run_deciding_check(&b.result)->name, "invariants");
     assert_string_equal(b.result.invariant, "one-leader");
-    assert_string_equal(b.result.cause, "invariants: one-leader");
+    assert_string_equal(b.result.cause, "invariants/violated: one-leader");
     assert_contains(b.result.why, "one-leader: n1 and n2 both lead term 7");
     assert_int_equal(check_named(&b, "load")->verdict, VERDICT_UNKNOWN);
     assert_int_equal(check_named(&b, "recovers")->verdict, VERDICT_UNKNOWN);

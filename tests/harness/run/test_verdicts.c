@@ -135,7 +135,7 @@ static void a_dead_node_is_invalid_however_late_harrow_was(void **state) {
     assert_int_equal(check_named(&b, "available")->verdict, VERDICT_INVALID);
     assert_int_equal(b.result.verdict, VERDICT_INVALID);
     assert_contains(b.result.why, "recovers: n2 is down: died of signal 11");
-    assert_string_equal(b.result.cause, "recovers: a node stays down: died of signal");
+    assert_string_equal(b.result.cause, "recovers/failed-restart: died of signal");
     bench_free(&b);
 }
 

@@ -316,7 +316,7 @@ static uint32_t broken_by_reference(const struct model *m) {
 static uint32_t take_broken_rule(struct check_result *result, bool prints) {
     uint32_t broken = 0;
     for (uint32_t rule = 0; rule < LOG_RULES && result->verdict == VERDICT_INVALID; rule++)
-        broken |= (uint32_t)(strcmp(result->anomaly, log_rules[rule].anomaly) == 0) << rule;
+        broken |= (uint32_t)(strcmp(result->cause, cause_rows[log_rules[rule].cause].id) == 0) << rule;
     if (broken && prints) printf("%s\n%s", result->detail, result->explanation);
     check_result_free(result);
     return broken;

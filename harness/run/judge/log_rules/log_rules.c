@@ -36,7 +36,7 @@ static struct check_result describe_violation(const struct rule_search *s, const
     const struct node_state *later = found->later, rows[] = {*found->earlier, *later};
     struct check_result out = check_result_new(name, VERDICT_INVALID, "%s (%s at %.1f s)", found->text,
                                                node_name(later->node).text, ns_to_seconds(later->from_ns));
-    result_anomaly(&out, "%s", log_rules[rule].anomaly);
+    result_cause(&out, log_rules[rule].cause, "");
     out.nodes = out.lies_in = 1u << found->earlier->node | 1u << later->node;
     result_period(&out, later->from_ns, later->from_ns);
     out.measured = count_measurement((struct range){found->violations, found->violations}, 0, "violations");

@@ -5,20 +5,20 @@
 
 static const struct {
     service_function *judge;
-    const char *anomaly;
+    enum cause_kind cause;
 } kinds[SERVICE_KINDS] = {
-    [SERVICE_NEW_LEADER] = {judge_new_leader, "no new leader was elected in time"},
-    [SERVICE_STABLE_LEADER] = {judge_stable_leader, "the leader changed without need"},
-    [SERVICE_MAJORITY_SERVES] = {judge_majority_serves, "a healthy majority did not serve"},
-    [SERVICE_MINORITY_REFUSES] = {judge_minority_refuses, "a minority acknowledged a write"},
-    [SERVICE_LAG] = {judge_lag, "a replica lagged too far behind"},
-    [SERVICE_CATCHES_UP] = {judge_catches_up, "a replica did not catch up in time"},
-    [SERVICE_LATENCY] = {judge_latency, "operations took too long"},
-    [SERVICE_THROUGHPUT] = {judge_throughput, "the throughput was too low"},
-    [SERVICE_SUCCESS] = {judge_success, "too many operations failed"},
-    [SERVICE_MESSAGES] = {judge_messages, "the nodes sent too many messages"},
-    [SERVICE_AVAILABLE] = {judge_available, "requests were not served in time"},
-    [SERVICE_THROUGHPUT_RECOVERS] = {judge_throughput_recovers, "the throughput did not recover"},
+    [SERVICE_NEW_LEADER] = {judge_new_leader, CAUSE_SLOW_ELECTION},
+    [SERVICE_STABLE_LEADER] = {judge_stable_leader, CAUSE_NEEDLESS_ELECTION},
+    [SERVICE_MAJORITY_SERVES] = {judge_majority_serves, CAUSE_MAJORITY_OUTAGE},
+    [SERVICE_MINORITY_REFUSES] = {judge_minority_refuses, CAUSE_MINORITY_WRITE},
+    [SERVICE_LAG] = {judge_lag, CAUSE_REPLICATION_LAG},
+    [SERVICE_CATCHES_UP] = {judge_catches_up, CAUSE_SLOW_CATCH_UP},
+    [SERVICE_LATENCY] = {judge_latency, CAUSE_HIGH_LATENCY},
+    [SERVICE_THROUGHPUT] = {judge_throughput, CAUSE_LOW_THROUGHPUT},
+    [SERVICE_SUCCESS] = {judge_success, CAUSE_HIGH_ERROR_RATE},
+    [SERVICE_MESSAGES] = {judge_messages, CAUSE_TOO_MANY_MESSAGES},
+    [SERVICE_AVAILABLE] = {judge_available, CAUSE_OUTAGE},
+    [SERVICE_THROUGHPUT_RECOVERS] = {judge_throughput_recovers, CAUSE_LASTING_SLOWDOWN},
 };
 
 void times_add(struct times *t, uint64_t time_ns) {
@@ -164,7 +164,7 @@ struct check_result judge_subject(const struct facts *f, const struct service_ch
     free(t.periods);
     review_failover(f, subject, k, &out);
     if (out.verdict != VERDICT_UNKNOWN) out.reason = NULL;
-    if (out.verdict == VERDICT_INVALID) result_anomaly(&out, "%s", kinds[k->kind].anomaly);
+    if (out.verdict == VERDICT_INVALID) result_cause(&out, kinds[k->kind].cause, "");
     return out;
 }
 

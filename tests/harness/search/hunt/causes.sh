@@ -5,6 +5,10 @@
 # Tier: check
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
+run help cause-ids
+expect_same "the help lists each kind of cause" "$(sed -n 's/|.*//p' "$tree/tests/base/released_causes.txt" | sort)" \
+    "$(sed -nE 's/^ *- `?([a-z0-9-]+)`?: .*/\1/p' out.txt | sort)"
+
 can "a target file in simulated time" programs || finish
 quick=(--no-shrink --no-report --no-coverage)
 
@@ -39,6 +43,10 @@ for line in 52 53; do
     expect_same "a panic in line $line is one cause, without that number" "[\"$crash\"]" \
         "$(jq -c '.causes | keys' out.txt)"
 done
+id='exits/crash: store.go in main.answer: panic no quorum'
+expect_same "it has an id and a title" "[\"$id\",\"Crash\",\"$id\"]" \
+    "$(jq -c '[.causes[].id, .causes[].title, .failures[0].cause_id]' out.txt)"
+expect_says "which the hunt prints" "$err" "^found +seed 1: $id \(Crash\)$"
 expect_says "the reason still has the line" "$(jq -r '.failures[0].why' out.txt)" 'store.go:53 in main.answer'
 
 known() { # entry, status
@@ -47,6 +55,9 @@ known() { # entry, status
     expect_same "a crash in line 53 with the known '$1'" "$2" \
         "$(jq -c '[.seeds_failed, (.known.bug.causes | length)]' out.txt)"
 }
+known "$id" '[0,1]'
+known "$crash" '[0,1]'
+known 'logs/logged-failure' '[1,0]'
 known 'store.go in main.answer: panic no quorum' '[0,1]'
 known 'store.go:52 in main.answer: panic no quorum' '[0,1]'
 known 'store.go:53' '[0,1]'
@@ -56,25 +67,33 @@ known 'store.go:52 in main.answer: panic no leader' '[1,0]'
 # Seed 1 has one node, and breaks one rule. Seed 2 breaks the same rule first, and is stored for the second one.
 both=./store.lua:commit=0.5:term=1
 commit="log_rules: a node's commit index decreased" term="log_rules: a node's term decreased"
+commit_id=log_rules/commit-regression term_id=log_rules/term-regression
 run hunt s.lua -t $both --seeds 1..2 --keep-going "${quick[@]}" --json --out runs
 expect_same "a run's first cause decides it in the hunt" "$commit" "$(jq -r '.failures[1].cause' out.txt)"
 folder=runs/$(jq -r --arg cause "$term" '.causes[$cause].run' out.txt)
 run show "$folder"
-expect_said "show lists both causes, the stored one first" 0 "^cause 1 +$term" "^cause 2 +$commit"
+expect_said "show lists both causes, the stored one first" 0 "^cause 1 +$term_id" "^cause 2 +$commit_id"
 run replay "$folder" --json
 expect_same "a replay follows the stored cause" "$term" "$(field cause <out.txt)"
-expect_says "and names the other" "$err" "^also +$commit.*--cause 2"
+expect_says "and names the other" "$err" "^also +$commit_id.*--cause 2"
 run explain "$folder" --for 0.01 --cause commit --json
 expect_same "explain follows the chosen cause" "$commit" "$(field cause <out.txt)"
 expect "and has its time" between "$(field visible <out.txt)" 0.3 0.9
 expect_says "and the states before it" "$(field states <out.txt)" '^ +n1 +0\.[3-9][0-9]* s +leader +7 +4 '
 expect_refused "a choice must be clear" 'fits several' shrink "$folder" --cause decreased
+expect_refused "also as a part of an id" 'fits several' shrink "$folder" --cause regression
 expect_refused "and exist" 'fits none' shrink "$folder" --cause 3
 
 mkdir tests elsewhere
 run shrink "$folder" --runs 12 --write tests/term.lua --no-report --json --out runs
 expect_same "shrinking keeps the stored cause" "$term" "$(field cause <out.txt)"
 shrunk=$PWD/runs/$(field run <out.txt)
+expect "the test has the id" grep -q "cause = \"$term_id\"" tests/term.lua
+sed "s|$term_id|$term|" tests/term.lua >tests/worded.lua
+run test tests --json
+expect_same "the id and the wording of earlier releases count the same failures" true \
+    "$(jq '[.scenarios[].regression.failed_now] | .[0] > 0 and .[0] == .[1]' out.txt)"
+rm tests/worded.lua
 run test tests -t ./store.lua:commit=0.5 --json
 expect_same "the fix of that cause shows, and the other one still fails the test" '1 0 1' \
     "$status $(jq -r '.scenarios[0].regression | "\(.failed_now) \(.other_causes | length)"' out.txt)"

@@ -35,7 +35,8 @@ expect_same "it does not report chance" "$(json '.causes.mine | [.count > 9, .co
 "$harrow" hunt draws.lua -k --seeds 1..100000000 --no-report --out killed >killed.txt &
 await grep -q '^stored ' killed.txt
 { kill -KILL $! && wait $!; } 2>/dev/null || true
-expect_says "a hunt that is killed has printed its cause" "$(cat killed.txt)" '^found +seed [0-9]+: mine$'
+expect_says "a hunt that is killed has printed its cause" "$(cat killed.txt)" \
+    '^found +seed [0-9]+: mine/failed \(Failed check\)$'
 run check "$(sed -n 's/^stored .*: //p' killed.txt)" --out killed
 expect_status "and stored a run of it" 1
 
