@@ -7,7 +7,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 run help cause-ids
 expect_same "the help lists each kind of cause" "$(sed -n 's/|.*//p' "$tree/tests/base/released_causes.txt" | sort)" \
-    "$(sed -nE 's/^ *- `?([a-z0-9-]+)`?: .*/\1/p' out.txt | sort)"
+    "$(sed -nE 's/^ *- .([a-z0-9-]+).: .*/\1/p' out.txt | sort)"
 
 can "a target file in simulated time" programs || finish
 quick=(--no-shrink --no-report --no-coverage)
