@@ -32,30 +32,15 @@ struct node_condition faults_on_node(const struct faults *all, uint8_t node) {
 
 struct node_condition faults_on_program(const struct faults *all, uint8_t node, const char *program) {
     struct node_condition c = {.down = (all->dead | vacant_places(all)) >> node & 1};
-    for (const struct active_fault *f = all->list; f < all->list + all->slots; f++) {
-        const struct fault_spec *spec = &f->spec;
-        if (!applies_to_program(f, node, program)) continue;
-        switch (spec->kind) {
-        case FAULT_KILL:
-        case FAULT_POWER: c.down |= spec->kill.failed_starts == 0; break;
-        case FAULT_PAUSE: c.paused = true; break;
-        case FAULT_SLOW:
-            if (c.slow_percent == 0 || spec->slow_percent < c.slow_percent) c.slow_percent = spec->slow_percent;
-            break;
-        case FAULT_CLOCK: c.clock = clock_condition_add(c.clock, spec->clock); break;
-        case FAULT_DISK: c.disk = disk_condition_add(c.disk, spec->disk); break;
-        case FAULT_PREEMPT: c.preempt = preempt_condition_add(c.preempt, spec->preempt); break;
-        default: break;
-        }
-    }
+    for (const struct active_fault *f = all->list; f < all->list + all->slots; f++)
+        if (applies_to_program(f, node, program)) node_condition_add(&c, &f->spec);
     return c;
 }
 
 static bool apply_node_condition(struct faults *all, uint8_t node, enum fault_kind kind, const char *program) {
     struct node_condition c = faults_on_node(all, node);
     if (*program) c.program = program;
-    return kind != FAULT_KILL && kind != FAULT_POWER && kind != FAULT_TWIN &&
-           all->ops->apply(all->world, node, kind, &c);
+    return !kind_has(kind, KIND_KILLS) && kind != FAULT_TWIN && all->ops->apply(all->world, node, kind, &c);
 }
 
 void faults_reapply(struct faults *all, uint8_t node) {
@@ -206,7 +191,7 @@ uint32_t faults_begin(struct faults *all, const struct fault_spec *spec, struct 
     int failed = 0;
     if (spec->kind == FAULT_LINK)
         failed = all->ops->link(all->world, f, true, e);
-    else if (spec->kind == FAULT_KILL || spec->kind == FAULT_POWER)
+    else if (kind_has(spec->kind, KIND_KILLS))
         failed = kill_nodes(all, f, e);
     else if (spec->kind == FAULT_TWIN)
         failed = update_twins(all, spec->nodes, e);
@@ -257,7 +242,7 @@ struct fault_evidence faults_end(struct faults *all, uint32_t id) {
     while (all->slots && all->list[all->slots - 1].id == 0) all->slots--;
     if (f->spec.kind == FAULT_LINK) all->ops->link(all->world, f, false, NULL);
     if (f->spec.kind == FAULT_TWIN) update_twins(all, f->spec.nodes, NULL);
-    bool killed = f->spec.kind == FAULT_KILL || f->spec.kind == FAULT_POWER;
+    bool killed = kind_has(f->spec.kind, KIND_KILLS);
     for (uint8_t i = 0; i < all->nodes && f->spec.kind != FAULT_LINK; i++) {
         if (!(f->spec.nodes >> i & 1)) continue;
         apply_node_condition(all, i, f->spec.kind, f->spec.program);

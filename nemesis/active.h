@@ -9,16 +9,6 @@
 
 #define FAULTS_MAX 256u
 
-struct node_condition { /* the combined effect of the active faults on one node; all zero if none */
-    bool down, paused;
-    const char *program;      /* for fault_ops.apply: the program that the fault names, or NULL */
-    uint32_t paused_programs; /* for a host: mask of the programs that are paused, even if the node is not */
-    uint32_t slow_percent;    /* 0: full speed */
-    struct clock_condition clock;
-    struct disk_condition disk;
-    struct preempt_condition preempt;
-};
-
 struct active_fault {
     uint32_t id;   /* 0 if the slot is free */
     uint32_t rule; /* LINK: the id of the world's rule that implements this fault, if any */

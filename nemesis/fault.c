@@ -4,7 +4,7 @@
 #include <sys/param.h>
 
 const struct fault_kind_row fault_kinds[FAULT_KINDS] = {
-#define FAULT_KIND(constant, name, colour) {name, colour},
+#define FAULT_KIND(constant, name, colour, traits) {name, colour, traits},
 #include "nemesis/faults.def"
 };
 
@@ -82,11 +82,8 @@ static bool only_delays(const struct link_condition *c) {
 
 static enum fault_severity severity_of(const struct fault_spec *spec) {
     const int64_t slight_ns = 10 * NS_PER_MS, offset_ns = spec->clock.wall_offset_ns;
+    if (kind_has(spec->kind, KIND_STOPS)) return SEVERITY_STOPS;
     switch (spec->kind) {
-    case FAULT_KILL:
-    case FAULT_PAUSE:
-    case FAULT_POWER:
-    case FAULT_MEMBERS: return SEVERITY_STOPS;
     case FAULT_CLOCK:
         if (spec->clock.drift_ppm) return SEVERITY_HINDERS;
         return -slight_ns <= offset_ns && offset_ns <= slight_ns ? SEVERITY_SLIGHT : SEVERITY_WALL_CLOCK;
@@ -117,8 +114,7 @@ struct fault_scope fault_scope_of(const struct fault_spec *spec) {
     scope.severity = severity_of(spec);
     scope.changes_members = spec->kind == FAULT_MEMBERS;
     if (scope.changes_members) scope.nodes = spec->change.add | spec->change.learners | spec->change.remove;
-    scope.destroys =
-        (spec->kind == FAULT_KILL && spec->kill.forever) || spec->kind == FAULT_TWIN || spec->kind == FAULT_LIE;
+    scope.destroys = (spec->kind == FAULT_KILL && spec->kill.forever) || kind_has(spec->kind, KIND_BYZANTINE);
     if (spec->kind == FAULT_DISK)
         scope.disk_delay_ns = outlasts_ns(spec->disk.sync_stall_ns) + outlasts_ns(spec->disk.io_delay_ns);
     scope.lingers_ns = scope.disk_delay_ns; /* an upper bound, which the injector replaces if the world can tell */
@@ -178,23 +174,13 @@ void link_condition_begin(struct link_condition *c, uint64_t now_ns) {
     }
 }
 
-struct clock_condition clock_condition_add(struct clock_condition a, struct clock_condition b) {
-#define CLOCK_FIELD(member, name, unit, low, high, combination, ...)                                                   \
-    a.member = COMBINE_##combination(a.member, b.member);
+void node_condition_add(struct node_condition *c, const struct fault_spec *spec) {
+    c->down |= kind_has(spec->kind, KIND_KILLS) && spec->kill.failed_starts == 0;
+    c->paused |= spec->kind == FAULT_PAUSE;
+#define NODE_FIELD(of_kind, member, name, unit, low, high, combination, ...)                                           \
+    if (spec->kind == FAULT_##of_kind) c->member = (FAULT_TYPE_##unit)COMBINE_##combination(c->member, spec->member);
+#define CLOCK_FIELD(member, ...) NODE_FIELD(CLOCK, clock.member, __VA_ARGS__)
+#define DISK_FIELD(member, ...) NODE_FIELD(DISK, disk.member, __VA_ARGS__)
+#define PREEMPT_FIELD(member, ...) NODE_FIELD(PREEMPT, preempt.member, __VA_ARGS__)
 #include "nemesis/faults.def"
-    return a;
-}
-
-struct disk_condition disk_condition_add(struct disk_condition a, struct disk_condition b) {
-#define DISK_FIELD(member, name, unit, low, high, combination, ...)                                                    \
-    a.member = COMBINE_##combination(a.member, b.member);
-#include "nemesis/faults.def"
-    return a;
-}
-
-struct preempt_condition preempt_condition_add(struct preempt_condition a, struct preempt_condition b) {
-#define PREEMPT_FIELD(member, name, unit, low, high, combination, ...)                                                 \
-    a.member = COMBINE_##combination(a.member, b.member);
-#include "nemesis/faults.def"
-    return a;
 }

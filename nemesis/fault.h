@@ -29,9 +29,15 @@ enum fault_kind {
 #include "nemesis/faults.def"
     FAULT_KINDS,
 };
-/* The capabilities that a fault can need: one for each kind, and the following ones for some of its fields.
- * harness/worlds/capabilities.c says what provides them. Stored runs contain the bits of the kinds, so add a kind at
- * the end. They contain none of the following bits, which a new kind shifts. */
+enum kind_trait {
+    KIND_STOPS = 1,     /* it has SEVERITY_STOPS, whatever its fields say */
+    KIND_KILLS = 2,     /* the world kills its nodes when it begins, and starts them when it ends */
+    KIND_BYZANTINE = 4, /* its nodes never count as correct again */
+};
+
+/* The capabilities that a fault can need: one bit for each kind, and the following ones for some of its fields.
+ * harness/worlds/capabilities.c says what provides them. Stored runs contain the bits of the kinds. A new kind shifts
+ * the following bits, so these must never be stored. */
 
 /* Link faults can use filters. */
 #define FAULT_LINK_FILTERS (UINT32_C(1) << FAULT_KINDS)
@@ -134,12 +140,12 @@ struct fault_spec {
     struct stream_condition stream; /* LINK */
 #define AIM_FIELD(kinds, member, unit, ...) FAULT_TYPE_##unit member;
 #define TEXT_FIELD(kinds, member, size, ...) char member[size];
+#define NODE_FIELD(kind, member, name, unit, ...) FAULT_TYPE_##unit member;
 #include "nemesis/faults.def"
     struct kill_condition kill;
     struct clock_condition clock;
     struct disk_condition disk;
     struct disk_crash crash; /* POWER */
-    uint32_t slow_percent;   /* SLOW: 1..99 */
     struct preempt_condition preempt;
     struct dns_condition dns;
     struct twin_condition twin;
@@ -154,6 +160,7 @@ static inline bool fault_has_filter(const struct fault_spec *spec) {
 /* The next two structs hold a FAULT_KIND row and a field row of faults.def. */
 struct fault_kind_row {
     const char *name, *colour;
+    uint32_t traits;
 };
 struct fault_field {
     uint32_t kinds, needs; /* masks of the kinds that have the field, and of the capabilities that it needs */
@@ -184,6 +191,9 @@ int64_t fault_field_get(const struct fault_field *row, const struct fault_spec *
 void fault_field_set(const struct fault_field *row, struct fault_spec *spec, int64_t value);
 /* Appends the fields that are set, as in "delay 0.3 s, message vote". */
 void fault_parameters_print(const struct fault_spec *spec, struct buffer *out);
+static inline bool kind_has(enum fault_kind kind, uint32_t traits) { /* any of them */
+    return fault_kinds[kind].traits & traits;
+}
 int fault_kind_find(const char *name); /* returns the kind with this name, or -1 */
 /* Returns the capability mask that a world needs for this fault. */
 uint32_t fault_needs(const struct fault_spec *spec);
@@ -244,9 +254,18 @@ struct fault_evidence {
 /* Combine the conditions of two active faults, as faults.def specifies. */
 struct link_condition link_condition_add(struct link_condition a, struct link_condition b);
 void link_condition_begin(struct link_condition *c, uint64_t now_ns); /* sets c's nonzero MOMENT fields to now_ns */
-struct clock_condition clock_condition_add(struct clock_condition a, struct clock_condition b);
-struct disk_condition disk_condition_add(struct disk_condition a, struct disk_condition b);
-struct preempt_condition preempt_condition_add(struct preempt_condition a, struct preempt_condition b);
+
+struct node_condition { /* the combined effect of the active faults on one node; all zero if none */
+    bool down, paused;
+    const char *program;      /* for fault_ops.apply: the program that the fault names, or NULL */
+    uint32_t paused_programs; /* for a host: mask of the programs that are paused, even if the node is not */
+#define NODE_FIELD(kind, member, name, unit, ...) FAULT_TYPE_##unit member;
+#include "nemesis/faults.def"
+    struct clock_condition clock;
+    struct disk_condition disk;
+    struct preempt_condition preempt;
+};
+void node_condition_add(struct node_condition *c, const struct fault_spec *spec);
 
 /* What happens to one frame: `copies` is 0 (lost), 1 or 2. Each copy has its own delay, and may be reordered or changed
  * in flight. The simulated network and the local world's switch both use frame_decide. */

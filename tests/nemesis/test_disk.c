@@ -501,7 +501,10 @@ static void two_conditions_add_up(void **state) {
                                .read_error_ppm = 500000,
                                .read_rot_ppm = 1,
                                .io_delay_ns = 4};
-    struct disk_condition sum = disk_condition_add(a, b);
+    struct node_condition both = {.disk = a}, alone = {0};
+    node_condition_add(&both, &(struct fault_spec){FAULT_DISK, .disk = b});
+    node_condition_add(&alone, &(struct fault_spec){FAULT_DISK, .disk = b});
+    struct disk_condition sum = both.disk;
     assert_int_equal(sum.sync_error_ppm, 500000);
     assert_int_equal(sum.write_error_ppm, 0);
     assert_int_equal(sum.sync_stall_ns, 11);
@@ -510,7 +513,7 @@ static void two_conditions_add_up(void **state) {
     assert_int_equal(sum.read_error_ppm, 600000);
     assert_int_equal(sum.read_rot_ppm, 1000000);
     assert_int_equal(sum.io_delay_ns, 7);
-    assert_int_equal(disk_condition_add((struct disk_condition){0}, b).capacity_bytes, 4);
+    assert_int_equal(alone.disk.capacity_bytes, 4);
 }
 
 static void reads_past_the_end_fail(void **state) {

@@ -62,8 +62,8 @@ static void observe_drift(struct sim *s) {
 static bool apply_condition(void *world, uint8_t node, enum fault_kind kind, const struct node_condition *c) {
     struct sim *s = world;
     struct sim_node *n = &s->node[node];
+    n->faults = *c;
     if (kind == FAULT_DISK) node_set_disk(n, c->disk);
-    if (kind == FAULT_SLOW) n->slow_percent = c->slow_percent;
     if (kind == FAULT_CLOCK &&
         (c->clock.drift_ppm != n->clock.drift_ppm || c->clock.wall_offset_ns != n->clock.wall_offset_ns))
         n->clock = (struct sim_clock){s->now_ns, node_clock(n), c->clock.drift_ppm, c->clock.wall_offset_ns};
@@ -79,6 +79,7 @@ static struct fault_evidence collect_evidence(void *world, uint8_t node, const s
     struct sim *s = world;
     struct sim_node *n = &s->node[node];
     const struct disk_counters *d = &n->disk.counters;
+    struct fault_evidence counted = n->evidence[spec->kind];
     world_note_disk(&s->world, node, d, s->now_ns);
     switch (spec->kind) {
     case FAULT_PAUSE:
@@ -86,12 +87,12 @@ static struct fault_evidence collect_evidence(void *world, uint8_t node, const s
     case FAULT_CLOCK: {
         bool asked = at_end && spec->clock.wall_offset_ns; /* no replica reads the wall clock, so read it here */
         bool off = asked && n->clock.wall_offset_ns;
-        return (struct fault_evidence){n->clock_readings_off + off, n->clock_readings + asked};
+        return (struct fault_evidence){counted.affected + off, counted.offered + asked};
     }
     case FAULT_TWIN:
         return (struct fault_evidence){s->world.activity.twin_frames[node], s->world.activity.twin_frames[node]};
     case FAULT_DISK: return disk_evidence(d);
-    default: return (struct fault_evidence){0};
+    default: return counted;
     }
 }
 

@@ -281,13 +281,14 @@ void node_reset(struct sim *s, uint8_t id) {
     prng_seed(&n->disk_prng, s->config.seed, STREAM_DISK + (uint64_t)id);
     prng_seed(&n->sync_prng, s->config.seed, STREAM_SYNC + (uint64_t)id);
     n->up = n->stopping = n->paused = n->lost_power = false;
-    n->slow_percent = 0;
+    n->faults = (struct node_condition){0};
     n->has_costs = world_has_costs(&s->config);
     processor_reset(&n->processor);
     n->generation = n->incarnation = 0;
     n->timeout_random = 0;
     n->backlog_count = 0;
-    n->inputs = n->inputs_waited = n->clock_readings = n->clock_readings_off = 0;
+    n->inputs = n->inputs_waited = 0;
+    memset(n->evidence, 0, sizeof n->evidence);
     memset(n->timer_sequence, 0, sizeof n->timer_sequence);
     memset(n->syncs, 0, sizeof n->syncs);
     memset(&n->probe, 0, sizeof n->probe);
@@ -439,9 +440,9 @@ NEVER_INLINE static bool may_run_slow_path(struct sim_node *n, struct heap_item 
         n->backlog[n->backlog_count++] = item;
         return false;
     }
-    if (n->slow_percent) { /* a slow node runs for only part of each period, like a SIGSTOP duty cycle */
+    if (n->faults.slow_percent) { /* a slow node runs for only part of each period, like a SIGSTOP duty cycle */
         uint64_t phase = n->sim->now_ns % DUTY_PERIOD_NS;
-        if (phase >= (uint64_t)DUTY_PERIOD_NS / 100 * n->slow_percent) {
+        if (phase >= (uint64_t)DUTY_PERIOD_NS / 100 * n->faults.slow_percent) {
             n->inputs_waited++;
             struct heap_item later = item; /* keeps its sequence number, which orders it and identifies a timer */
             later.time_ns = n->sim->now_ns - phase + DUTY_PERIOD_NS;
@@ -456,7 +457,7 @@ NEVER_INLINE static bool may_run_slow_path(struct sim_node *n, struct heap_item 
 
 bool node_may_run(struct sim_node *n, const struct heap_item *item) {
     n->inputs++;
-    return (!n->paused && !n->has_costs && !n->slow_percent) || may_run_slow_path(n, *item);
+    return (!n->paused && !n->has_costs && !n->faults.slow_percent) || may_run_slow_path(n, *item);
 }
 
 void node_resume(struct sim_node *n) {

@@ -124,10 +124,11 @@ struct sim_node {
     bool paused;
     bool lost_power; /* and has not booted since */
     bool has_costs;
-    uint32_t slow_percent;   /* 0: full speed */
     uint64_t timeout_random; /* as in struct effects */
     struct sim_clock clock;
-    uint64_t inputs, inputs_waited, clock_readings, clock_readings_off; /* these count the effects of faults */
+    uint64_t inputs, inputs_waited; /* the evidence of pauses and slow nodes */
+    struct node_condition faults;   /* what the active faults do to it */
+    struct fault_evidence evidence[FAULT_KINDS];
     struct probe probe;
     uint32_t incarnation;          /* counts the nodes that joined in this place */
     struct members traced_members; /* the configuration that the trace has shown last */
@@ -275,8 +276,8 @@ static inline uint64_t node_time(const struct sim_node *n) { /* on the node's mo
     return c->base_local_ns + elapsed + (uint64_t)extra;
 }
 static inline uint64_t node_clock(struct sim_node *n) { /* the node itself reads it, so a fault has an effect */
-    n->clock_readings++;
-    n->clock_readings_off += n->clock.drift_ppm != 0;
+    n->evidence[FAULT_CLOCK].offered++;
+    n->evidence[FAULT_CLOCK].affected += n->clock.drift_ppm != 0;
     return node_time(n);
 }
 static inline const struct members *node_members(const struct sim_node *n) {
