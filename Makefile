@@ -61,7 +61,7 @@ embedded_files := $(sort $(shell find harness reports -name '*.lua' -o -name '*.
 tests_named = $(sort $(shell find tests -name '$(1)' ! -path 'tests/toy/*' ! -path '*/servers/*' 2>/dev/null))
 test_sources := $(call tests_named,test_*.c)
 fuzz_sources := $(call tests_named,fuzz_*.c)
-test_support_sources := $(filter-out $(test_sources) $(fuzz_sources) tests/coverage_exit.c,$(call tests_named,*.c))
+test_support_sources := $(filter-out $(test_sources) $(fuzz_sources) tests/coverage_%.c,$(call tests_named,*.c))
 
 object_of = $(patsubst %.c,$(BUILD)/obj/%.o,$(1))
 embedded := $(BUILD)/gen/embedded.c
@@ -115,9 +115,9 @@ variants: $(VARIANTS:%=variant-%) ## build harrow in every way that the determin
 variant-%: FORCE
 	+@$(MAKE) --no-print-directory BUILD=build/$* $(VARIANT_$*) $(GOALS)
 
-$(program): $(objects) $(coverage_object) $(BUILD)/files
+$(program): $(objects) $(coverage_objects) $(BUILD)/files
 	$(call say,LD)
-	$(Q)$(link) -o $@ $(objects) $(coverage_object) $(libs)
+	$(Q)$(link) -o $@ $(objects) $(coverage_objects) $(libs)
 
 archive = $(Q)mkdir -p $(@D) && rm -f $@ && $(AR) rcsD $@ $(filter %.o,$^)
 
@@ -146,12 +146,12 @@ $(test_library): $(filter-out $(main_object),$(objects)) $(call object_of,$(test
 	$(archive)
 
 $(BUILD)/tests/targets/node/test_dissector: | $(dissector)
-$(unit_tests): $(BUILD)/%: $(BUILD)/obj/%.o $(coverage_object) $(test_library)
+$(unit_tests): $(BUILD)/%: $(BUILD)/obj/%.o $(coverage_objects) $(test_library)
 	$(call say,LD)
 	$(Q)mkdir -p $(@D) && $(link_test) -o $@ $^ $(libs) -lcmocka
 
 # harrow with the defects of tests/trust/matrix in its bundled store.
-$(BUILD)/tests/defective-harrow: $(call object_of,tests/trust/matrix/servers/bundled.c) $(objects) $(coverage_object)
+$(BUILD)/tests/defective-harrow: $(call object_of,tests/trust/matrix/servers/bundled.c) $(objects) $(coverage_objects)
 	$(call say,LD)
 	$(Q)mkdir -p $(@D) && $(link_test) -Wl,--wrap=sim_new,--wrap=sim_reset -o $@ $^ $(libs)
 

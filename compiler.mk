@@ -10,7 +10,9 @@ VARIANT_sanitize := CC=clang OPT=-O1 SANITIZE=fuzzer-no-link,address,undefined \
 # Atomic counters would make the simulator several times slower. At -O1, gcc warns about dead branches.
 VARIANT_coverage := CC=gcc OPT=-O1 \
 	CFLAGS="-w --coverage -fprofile-update=single -fprofile-exclude-files=^tests/" \
-	LDFLAGS="--coverage -Wl,--wrap=_exit,--wrap=__gcov_exit" coverage_object=build/coverage/obj/tests/coverage_exit.o
+	LDFLAGS="--coverage -Wl,--wrap=_exit,--wrap=__gcov_exit \
+		-Wl,--wrap=lua_sethook,--wrap=luaL_newstate,--wrap=luaL_loadbufferx" \
+	coverage_objects="build/coverage/obj/tests/coverage_exit.o build/coverage/obj/tests/coverage_lua.o"
 VARIANTS := gcc-O0 clang-O2 sanitize
 GOALS := all
 

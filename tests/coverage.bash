@@ -1,5 +1,13 @@
-# Turns the counts of `make coverage` into a summary by directory, and a page for each file.
+# Collects the counts of `make coverage`, and turns them into a summary by directory, and a page for each file.
 # shellcheck shell=bash
+
+start_coverage() { # directory of the build
+    find "$1" -name '*.gcda' -delete
+    export GCOV_ERROR_FILE=/dev/null          # see coverage_exit.c
+    export HARROW_LUA_MARKS=$PWD/$1/lua-marks # see coverage_lua.c
+    head -c 1M /dev/zero >"$HARROW_LUA_MARKS"
+    chmod a+w "$HARROW_LUA_MARKS" # some tests run harrow as another user
+}
 
 # Reads gcovr's CSV. Prints a row for each directory of the first two levels, with its subdirectories, and the total.
 coverage_by_directory() {
@@ -19,12 +27,24 @@ coverage_by_directory() {
 }
 
 # Threads and forked processes can make a count inconsistent, which gcovr takes for a parse error.
+report_language() { # language, directory of the report, arguments of gcovr...
+    mkdir -p "$2"
+    gcovr --root . --exclude '(tests|build)/' --gcov-ignore-parse-errors --csv "$2/files.csv" \
+        --html-details "$2/index.html" "${@:3}"
+    printf '\n%s\n' "$1"
+    coverage_by_directory <"$2/files.csv" | tee "$2/summary.txt"
+    echo "$2/index.html shows each line."
+}
+
 report_coverage() { # directory of the build, number of jobs
-    rm -rf "$1/report"
-    mkdir "$1/report"
-    gcovr -j "$2" --root . --exclude '(tests|build)/' --gcov-ignore-parse-errors --csv "$1/report/files.csv" \
-        --html-details "$1/report/index.html" "$1/obj"
-    echo
-    coverage_by_directory <"$1/report/files.csv" | tee "$1/report/summary.txt"
-    echo "$1/report/index.html shows each line."
+    local sources
+    rm -rf "$1/report" "$1/lua-lines"
+    report_language C "$1/report" -j "$2" "$1/obj"
+
+    # Wireshark runs the dissectors, so harrow cannot measure them.
+    mapfile -t sources < <(find base harness nemesis reports scenarios targets -name '*.lua' \
+        ! -name wireshark.lua ! -name dissector.lua)
+    mkdir "$1/lua-lines"
+    python3 tests/coverage_lua.py "$HARROW_LUA_MARKS" "$1/lua-lines" "${sources[@]}"
+    report_language Lua "$1/report/lua" --use-gcov-files "$1/lua-lines"
 }

@@ -256,8 +256,7 @@ build() { # variant, arguments of make...
 build_main() { # goals...
     if [ "$part" = coverage ]; then
         build coverage variant-coverage GOALS="$*" || return
-        find "$main_build" -name '*.gcda' -delete
-        export GCOV_ERROR_FILE=/dev/null # see coverage_exit.c
+        start_coverage "$main_build"
     else
         build gcc-O2 "$@" || return
     fi
