@@ -59,6 +59,8 @@ struct fault_record {
     uint32_t nodes;                      /* mask of the nodes that it hit */
     uint32_t links[FAULT_ENDPOINTS_MAX]; /* for each sender, the mask of the receivers */
     char parameters[128];                /* e.g. "delay 0.3 s, jitter 0.01 s" */
+    bool cuts;                           /* it drops all traffic on its links */
+    bool is_left_out;                    /* it was recorded, but not injected */
 };
 
 enum sample_kind {

@@ -9,8 +9,6 @@
 #include "history/figures/figures.h"
 #include "history/rundb/rundb.h"
 
-#define FAULT_LEFT_OUT "left out" /* the `parameters` of a fault that was recorded, but not injected */
-
 struct report_input {
     const struct run_info *run;
     const struct history *history;
@@ -86,6 +84,7 @@ void report_operation_table(const struct report_input *in, struct buffer *out);
 /* Names a fault as a person would: "n4 cut off", "n2 killed". `nodes` counts the spare places, too. The text is
  * temporary, and may hold any bytes of the scenario's names. */
 const char *fault_title(const struct history *h, const struct fault_record *f, uint32_t nodes);
+const char *fault_further_parameters(const struct fault_record *f); /* those that its title lacks */
 
 /* Appends an operation as plain text, such as "read k1 -> 3". Of a long list, it prints only the ends. */
 void op_print_briefly(const struct history *h, uint32_t op, struct buffer *out);

@@ -11,6 +11,8 @@
 
 #define BUSY_TIMEOUT_MS 20000
 
+#define STORED_LEFT_OUT "left out" /* in place of the parameters of a fault that was not injected */
+
 enum statement {
     INSERT_RUN,
     UPDATE_COUNTS,
@@ -25,6 +27,7 @@ enum statement {
     INSERT_LOAD,
     INSERT_UNSENT,
     INSERT_SCOPE,
+    INSERT_CUT,
     INSERT_CHECK,
     INSERT_CHECK_FIELDS,
     INSERT_METRIC,

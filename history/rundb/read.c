@@ -310,9 +310,19 @@ static int load_scope(void *ctx, sqlite3_stmt *row) {
     char *links = copy_column_text(row, 2), *at = links, *parameters = copy_column_text(row, 3);
     f->nodes = (uint32_t)column_u64(row, 1);
     for (size_t from = 0; from < FAULT_ENDPOINTS_MAX; from++) f->links[from] = (uint32_t)strtoul(at, &at, 10);
-    snprintf(f->parameters, sizeof f->parameters, "%s", parameters);
+    f->is_left_out = strcmp(parameters, STORED_LEFT_OUT) == 0;
+    snprintf(f->parameters, sizeof f->parameters, "%s", f->is_left_out ? "" : parameters);
+    /* Runs up to 0.6.0 have no rows in the table `cuts`. These were the parameters of their cuts. */
+    f->cuts = strcmp(parameters, "cut") == 0 || strcmp(parameters, "cut, unreachable") == 0;
     free(links);
     free(parameters);
+    return 0;
+}
+
+static int load_cut(void *ctx, sqlite3_stmt *row) {
+    struct loader *l = ctx;
+    if (column_u64(row, 0) >= l->h->faults_count) return row_error(l, "fault", sqlite3_column_int64(row, 0), "cut");
+    l->h->faults[column_u64(row, 0)].cuts = true;
     return 0;
 }
 
@@ -430,6 +440,7 @@ int rundb_load(struct rundb *s, const char *run, struct history *out, struct err
         {"SELECT options_json FROM runs WHERE id = ?", load_options},
         {"SELECT ops_ok + ops_fail + ops_info, faults FROM runs WHERE id = ?", check_row_counts},
         {"SELECT fault, nodes, links, parameters FROM fault_scopes WHERE run_id = ?", load_scope, "fault_scopes"},
+        {"SELECT fault FROM cuts WHERE run_id = ?", load_cut, "cuts"},
         {"SELECT try, op, node, start_ns, end_ns, outcome FROM tries WHERE run_id = ? ORDER BY try", load_try, "tries"},
         {"SELECT op, network_ns, disk_ns, queue_ns, retry_ns, cpu_ns, client_ns FROM latency_parts WHERE run_id = ?",
          load_parts, "latency_parts"},

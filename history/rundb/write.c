@@ -44,6 +44,7 @@ static const char *const statement_sql[STATEMENTS_COUNT] = {
     [INSERT_PARTS] = "INSERT OR REPLACE INTO latency_parts VALUES (?, ?, ?, ?, ?, ?, ?, ?)",
     [INSERT_TRY] = "INSERT INTO tries (run_id, try, op, node, start_ns, end_ns, outcome) VALUES (?, ?, ?, ?, ?, ?, ?)",
     [INSERT_SCOPE] = "REPLACE INTO fault_scopes (run_id, fault, nodes, links, parameters) VALUES (?, ?, ?, ?, ?)",
+    [INSERT_CUT] = "REPLACE INTO cuts (run_id, fault) VALUES (?, ?)",
     [INSERT_CHECK_FIELDS] = "INSERT INTO check_fields (run_id, number, fields_json) VALUES (?, ?, ?)",
     [INSERT_METRIC] = "REPLACE INTO node_metrics (run_id, time_ns, node, series, value) VALUES (?, ?, ?, ?, ?)",
     [INSERT_CHECK] = "INSERT INTO checks (run_id, number, name, verdict, detail, ops_json) VALUES (?, ?, ?, ?, ?, ?)",
@@ -186,8 +187,9 @@ static bool insert_scope(struct batch *p, uint32_t i) {
     while (senders && !f->links[senders - 1]) senders--;
     for (size_t from = 0; from < senders; from++)
         used += (size_t)snprintf(links + used, sizeof links - used, "%s%u", from ? " " : "", f->links[from]);
+    if (f->cuts && !WRITE_ROW(p->s, INSERT_CUT, int_cell(p->run_id), int_cell(i))) return false;
     return WRITE_ROW(p->s, INSERT_SCOPE, int_cell(p->run_id), int_cell(i), int_cell(f->nodes), text_cell(links),
-                     text_cell(f->parameters));
+                     text_cell(f->is_left_out ? STORED_LEFT_OUT : f->parameters));
 }
 
 static bool insert_fault(struct batch *p, uint32_t i) {

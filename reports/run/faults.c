@@ -83,7 +83,7 @@ static const char *verb_of(const char *name) {
 const char *fault_title(const struct history *h, const struct fault_record *f, uint32_t nodes) {
     assert(nodes <= FAULT_ENDPOINTS_MAX);
     struct group groups[FAULT_ENDPOINTS_MAX];
-    bool cuts = strcmp(f->parameters, "cut") == 0, has_clients = false;
+    bool cuts = f->cuts, has_clients = false;
     for (uint32_t i = 0; i < FAULT_ENDPOINTS_MAX; i++)
         has_clients |= (i < nodes ? f->links[i] >> nodes : f->links[i]) != 0;
     uint32_t between_nodes = cuts ? groups_find(f, (1u << nodes) - 1, groups) : 0;
@@ -100,6 +100,12 @@ const char *fault_title(const struct history *h, const struct fault_record *f, u
         detail = text_printf("all nodes%s", detail + strlen(hit));
     if (verb_of(name)) return text_printf("%s %s", detail, verb_of(name));
     return text_printf(names_nodes ? "%s on %s" : "%s: %s", name, detail);
+}
+
+/* The first parameter of a cut is `cut`, which its title says. */
+const char *fault_further_parameters(const struct fault_record *f) {
+    const char *second = f->cuts ? strchr(f->parameters, ' ') : NULL;
+    return !f->cuts ? f->parameters : second ? second + 1 : "";
 }
 
 /* Only a colour of the form "#rrggbb" is safe in styles and scripts. */
@@ -139,16 +145,16 @@ json_t *faults_json(const struct history *h, uint32_t nodes, uint64_t end_ns) {
     json_t *faults = json_array();
     for (uint32_t i = 0; i < h->faults_count; i++) {
         const struct fault_record *f = &h->faults[i];
-        if (strcmp(f->parameters, FAULT_LEFT_OUT) == 0) continue;
+        if (f->is_left_out) continue;
         json_array_append_new(faults,
                               json_pack("{sI so so so so ss sf sf sb sI sI sI}", "id", (json_int_t)i, "title",
                                         raw_text(fault_title(h, f, nodes)), "name",
                                         raw_text(text_or(history_text(h, f->name), "fault")), "detail",
-                                        raw_text(history_text(h, f->detail)), "parameters", raw_text(f->parameters),
-                                        "colour", fault_colour(h, f), "start", ns_to_seconds(f->start_ns), "stop",
-                                        ns_to_seconds(fault_end_ns(f, end_ns)), "healed", f->end_ns != UINT64_MAX,
-                                        "nodes", (json_int_t)nodes_hit(f, nodes), "affected", (json_int_t)f->affected,
-                                        "offered", (json_int_t)f->offered));
+                                        raw_text(history_text(h, f->detail)), "parameters",
+                                        raw_text(fault_further_parameters(f)), "colour", fault_colour(h, f), "start",
+                                        ns_to_seconds(f->start_ns), "stop", ns_to_seconds(fault_end_ns(f, end_ns)),
+                                        "healed", f->end_ns != UINT64_MAX, "nodes", (json_int_t)nodes_hit(f, nodes),
+                                        "affected", (json_int_t)f->affected, "offered", (json_int_t)f->offered));
     }
     return faults;
 }

@@ -190,7 +190,7 @@ end
 
 -- "delay from n1 to n2 (delay 0.3 s)"
 function lanes.fault_text(fault)
-  local is_told = fault.parameters == "" or fault.parameters == "cut" or fault.parameters == fault.detail
+  local is_told = fault.parameters == "" or fault.parameters == fault.detail
   return is_told and fault.title or ("%s (%s)"):format(fault.title, fault.parameters)
 end
 

@@ -79,7 +79,7 @@ static json_t *cuts_json(const struct history *h, uint32_t node, uint32_t places
         for (uint32_t i = 0; i < h->faults_count && peer != node; i++) {
             const struct fault_record *f = &h->faults[i];
             uint64_t from_ns = MAX(f->start_ns, counted_ns), to_ns = MIN(f->end_ns, wait.end_ns);
-            if (from_ns >= to_ns || !(f->links[node] >> peer & 1) || strcmp(f->parameters, "cut") != 0) continue;
+            if (from_ns >= to_ns || !(f->links[node] >> peer & 1) || !f->cuts) continue;
             total_ns += to_ns - from_ns;
             counted_ns = to_ns;
         }

@@ -11,6 +11,7 @@ static void the_timeline_has_a_bar_for_each_fault_with_its_links(void **state) {
     slow->links[0] = slow->links[1] = 0x24;
     strcpy(slow->parameters, "delay 0.3 s");
     strcpy(f->h->faults[0].parameters, "cut");
+    f->h->faults[0].cuts = true;
     report(f);
     assert_int_equal(times(timeline_bars(f, "faults"), "\n"), 3);
     assert_true(has(timeline_bars(f, "faults"), " 20 30 n1 n2 cut off from n3 n4 n5\n"));
@@ -55,6 +56,7 @@ static void faults_are_named_as_a_person_would(void **state) {
         fault->nodes = cases[i].nodes;
         memcpy(fault->links, cases[i].links, sizeof cases[i].links);
         strcpy(fault->parameters, cases[i].parameters);
+        fault->cuts = strcmp(cases[i].parameters, "cut") == 0;
         assert_string_equal(fault_title(f->h, fault, 5), cases[i].title);
     }
 }

@@ -4,7 +4,6 @@
 #include "harness/run/drive/drive.h"
 
 #include "history/member_samples.h"
-#include "reports/reports.h"
 
 #define TRANSFER_TIMEOUT_NS (2 * NS_PER_S) /* a transfer must take effect within this time plus an election timeout */
 
@@ -59,6 +58,7 @@ static void describe_fault(struct fault_record *f, const struct fault_spec *spec
     _Static_assert(sizeof f->links == sizeof scope->links, "a record has room for all links");
     struct buffer text = {0};
     f->nodes = scope->nodes;
+    f->cuts = scope->cuts && spec->link.cut;
     memcpy(f->links, scope->links, sizeof f->links);
     fault_parameters_print(spec, &text);
     size_t room = sizeof f->parameters - sizeof "...";
@@ -423,10 +423,8 @@ static int begin_fault(struct script_cluster *c, struct fault_request r, uint32_
     if (spared) r.detail = r.spec.nodes ? hit.text : "no node";
     *record = fault.record = add_to_history(in, &r, !omission);
     in->skipped[*record] = omission == OMIT_SKIPPED;
-    if (omission)
-        strcpy(c->history->faults[*record].parameters, FAULT_LEFT_OUT);
-    else
-        track_effects(in, &r, leader, &fault);
+    c->history->faults[*record].is_left_out = omission;
+    if (!omission) track_effects(in, &r, leader, &fault);
     ARRAY_ROOM(in->active, in->active_count, in->active_capacity);
     in->active[in->active_count++] = fault;
     update_partition_sides(in);

@@ -205,7 +205,7 @@ static json_t *experiment_json(const struct contrast *c, const struct experiment
     const struct fault_record *f = &c->h->faults[x->first];
     uint64_t end_ns = c->h->faults[x->end - 1].end_ns;
     const char *title = fault_title(c->h, f, c->failure->nodes + c->failure->spares);
-    const char *parameters = strcmp(f->parameters, "cut") ? f->parameters : ""; /* the title says that */
+    const char *parameters = fault_further_parameters(f);
     char *text = x->end - x->first > 1 ? xformat("the first %u faults", x->end - x->first)
                                        : xformat("%s%s%s", title, *parameters ? "; " : "", parameters);
     json_object_update_new(o, json_pack("{s:f, s:o, s:o}", "time", ns_to_seconds(x->start_ns), "end",
