@@ -31,6 +31,7 @@
  * the parts of a history in the search for a counterexample. checker_check then applies result_require_evidence. */
 #pragma once
 
+#include "base/builtin_checks.h"
 #include "base/causes.h"
 #include "base/notes.h"
 #include "checkers/model_options.h"
@@ -152,6 +153,7 @@ struct check_result { /* every check initialises this itself */
     uint64_t judged;             /* the evidence for a valid verdict */
     const char *judged_what;     /* a constant plural noun, such as "reads"; NULL if the check has not counted */
     bool is_note;                /* it informs, and claims nothing about the system, so it needs no evidence */
+    bool is_custom;              /* it is a function of the scenario, whose name may be that of a built-in check */
     struct left_out *left_out;   /* owned */
     uint32_t left_out_count;
     const char *consistency; /* a constant: the consistency model of a check of transactions; else NULL */
@@ -179,6 +181,12 @@ struct check_result { /* every check initialises this itself */
     uint32_t table_line; /* the line of `explanation`, from 1, that introduces the offending operations; or 0 */
 };
 void check_result_free(struct check_result *r);
+static inline enum builtin builtin_of(const struct check_result *c) { /* BUILTIN_NONE for a model */
+    return c->is_custom || !c->name ? BUILTIN_NONE : builtin_find(c->name);
+}
+static inline bool check_has(const struct check_result *c, uint32_t traits) { /* any of them, in its row */
+    return builtin_checks[builtin_of(c)].traits & traits;
+}
 /* Records whether the run has exercised a part of the test. The name is copied. If it repeats, one `done` suffices. */
 void result_exercise(struct check_result *out, const char *name, bool done);
 /* Sets table_line to the next line of this text, which will be the explanation. */

@@ -34,11 +34,9 @@ static void add_diagnosis(json_t *limit, const struct report_input *in, const st
 
 /* Lists the service-level checks, also those that could measure nothing. Each percentile is a limit of its own. */
 json_t *latency_limits_json(const struct report_input *in) {
-    static const char names[] = "latency throughput success available majority_serves new_leader stable_leader "
-                                "catches_up lag messages throughput_recovers progress";
     json_t *limits = json_array();
     for (const struct check_result *c = in->checks; c && c < in->checks + in->checks_count; c++) {
-        if (!is_word_of(names, text_or(c->name, "?")) || (!c->measured.unit && c->verdict == VERDICT_VALID)) continue;
+        if (!check_has(c, TRAIT_OF_SERVICE) || (!c->measured.unit && c->verdict == VERDICT_VALID)) continue;
         struct measurement none = {"", NAN, NAN, NAN};
         if (!c->limits_count) {
             json_t *o = limit_json(c, c->verdict, c->measured.unit && !c->not_exercised ? c->measured : none);

@@ -14,7 +14,6 @@ struct report_input {
     const struct history *history;
     const struct check_result *checks;
     size_t checks_count;
-    const bool *is_custom; /* for each check, whether it is a function of the scenario; may be NULL */
     uint32_t nodes;
     const char *doc;            /* the scenario's description; may be NULL */
     const char *replay_command; /* the exact command that replays the run */

@@ -224,7 +224,7 @@ static struct history *stored_history(const struct replay *r) {
 
 /* A broken rule of the log has no operations, and often no log line. The states of the nodes explain it. */
 static void add_states(const struct replay *r, const struct check_result *violation, json_t *explanation) {
-    if (strcmp(violation->name, "log_rules") != 0 && strcmp(violation->name, "terms") != 0) return;
+    if (!check_has(violation, TRAIT_OF_STATES)) return;
     struct history *stored = stored_history(r); /* the facts refer to its texts */
     char *states = stored ? run_states_before(r->folder, stored, violation) : NULL;
     if (states) json_object_set_new(explanation, "states", json_text(states));

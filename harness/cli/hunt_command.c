@@ -84,7 +84,8 @@ static void read_stored_failure(const struct cli *c, struct run_result *result) 
 static const struct check_result *failed_tests(const struct run_result *result) {
     for (size_t i = 0; i < result->checks_count; i++) {
         const struct check_result *check = &result->checks[i];
-        if (check->verdict != VERDICT_VALID && !check->not_exercised && strcmp(check->name, "tests") == 0) return check;
+        if (check->verdict != VERDICT_VALID && !check->not_exercised && check_has(check, TRAIT_SHOWS_OUTPUT))
+            return check;
     }
     return NULL;
 }

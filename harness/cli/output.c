@@ -137,8 +137,8 @@ static int longest_name(const struct check_result *checks, size_t count) {
 
 static void print_explanations(const struct cli *c, const struct check_result *checks, size_t count, bool cuts) {
     for (const struct check_result *k = checks; k < checks + count; k++) {
-        bool has_failed_tests = strcmp(k->name, "tests") == 0; /* whatever the verdict, they may show a bug */
-        if ((k->verdict != VERDICT_INVALID && !has_failed_tests) || !k->explanation || !*k->explanation) continue;
+        if ((k->verdict != VERDICT_INVALID && !check_has(k, TRAIT_SHOWS_OUTPUT)) || !k->explanation || !*k->explanation)
+            continue;
         struct excerpt x = {"    ", SIZE_MAX};
         if (cuts && k->verdict != VERDICT_VALID) x = (struct excerpt){"    ", EXPLANATION_LINES, 2, k->table_line};
         fprintf(cli_out(c), "\n%s:\n", k->name);

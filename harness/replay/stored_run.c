@@ -285,7 +285,7 @@ static void compare_checks(FILE *out, const struct replay *r, const struct run_r
         const char *now = verdict_of_check(result, k->name);
         if (strcmp(now, invalid) == 0)
             fprintf(out, "check    %s failed in the stored run, and fails again\n", k->name);
-        else if (!strcmp(now, "not run") && check_passes_silently(k->name, r->options.invariants))
+        else if (!strcmp(now, "not run") && check_passes_silently(builtin_of(k), r->options.invariants))
             fprintf(out, "check    %s failed in the stored run, but not now; that alone does not show a fix\n",
                     k->name);
         else
@@ -320,13 +320,13 @@ static int compare_runs(FILE *out, const struct replay *r, const struct run_resu
     char program[PATH_MAX];
     bool cut_short = false; /* the stored run was interrupted, so its check "complete" is unknown */
     for (size_t i = 0; i < r->checks_count; i++)
-        cut_short |= strcmp(r->checks[i].name, "complete") == 0 && r->checks[i].verdict == VERDICT_UNKNOWN;
+        cut_short |= builtin_of(&r->checks[i]) == BUILTIN_COMPLETE && r->checks[i].verdict == VERDICT_UNKNOWN;
     bool same = info->trace_hash == result->trace_hash;
     bool is_changed = r->has_other_target || programs_changed(folder, NULL);
     /* --fail-fast and early_stop end a replay at the same time, unless its failure has gone. */
     if (cut_short && !folder_has(folder, "interrupt.json"))
         for (size_t i = 0; i < result->checks_count; i++)
-            cut_short &= !is_changed && strcmp(result->checks[i].name, "complete") != 0;
+            cut_short &= !is_changed && builtin_of(&result->checks[i]) != BUILTIN_COMPLETE;
     if (cut_short || strcmp(info->state, "done") != 0) {
         fprintf(out, "hash     %016lx; not compared, because the stored run is %s\n", result->trace_hash,
                 cut_short ? "interrupted" : info->state);

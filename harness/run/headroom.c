@@ -69,9 +69,7 @@ static struct need timeline_need(const struct runner *r, uint64_t op_bytes) {
 }
 
 static bool measures_latencies(const struct scenario_check *k) {
-    enum service_kind kind = k->service.kind;
-    return k->kind == CHECK_SERVICE && (kind == SERVICE_LATENCY || kind == SERVICE_THROUGHPUT ||
-                                        kind == SERVICE_SUCCESS || kind == SERVICE_THROUGHPUT_RECOVERS);
+    return k->kind == CHECK_SERVICE && service_has(&k->service, TRAIT_OF_PERFORMANCE);
 }
 
 /* The checks and the report come one after the other, so the largest of them counts. */

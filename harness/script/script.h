@@ -68,21 +68,6 @@ struct script_options {
     const json_t *generated;    /* scenario.generated of an earlier load with the same text and options; may be NULL */
 };
 
-enum service_kind {
-    SERVICE_NEW_LEADER,
-    SERVICE_STABLE_LEADER,
-    SERVICE_MAJORITY_SERVES,
-    SERVICE_MINORITY_REFUSES,
-    SERVICE_LAG,
-    SERVICE_CATCHES_UP,
-    SERVICE_LATENCY,
-    SERVICE_THROUGHPUT,
-    SERVICE_SUCCESS,
-    SERVICE_MESSAGES,
-    SERVICE_AVAILABLE,
-    SERVICE_THROUGHPUT_RECOVERS,
-    SERVICE_KINDS
-};
 enum service_when { WHEN_ALWAYS, WHEN_BEFORE, WHEN_DURING, WHEN_AFTER, WHEN_COUNT };
 
 #define LATENCY_LIMITS_MAX 8u
@@ -110,7 +95,12 @@ struct service_check { /* a check of how the cluster serves under faults (docs/r
     const char *service;            /* the one service of the target that is judged, or NULL */
     uint32_t quorum;                /* how many of its nodes a judged service needs; 0 means a majority */
 };
-const char *service_name(enum service_kind kind);
+static inline const char *service_name(enum service_kind kind) {
+    return builtin_checks[kind].name;
+}
+static inline bool service_has(const struct service_check *k, uint32_t traits) { /* any of them */
+    return builtin_checks[k->kind].traits & traits;
+}
 
 struct scenario_check {
     enum { CHECK_LINEARIZABLE, CHECK_LUA, CHECK_MODEL, CHECK_NAMED, CHECK_SERVICE } kind;
@@ -121,6 +111,9 @@ struct scenario_check {
     int lua_index;           /* for CHECK_LUA and CHECK_MODEL: the argument of script_check or script_check_model */
     struct service_check service;
 };
+static inline bool is_custom_check(const struct scenario_check *k) {
+    return k->kind == CHECK_LUA && !k->of_service;
+}
 
 struct expectation { /* a case in which the scenario is known to fail; omitted fields are "" */
     const char *mutant, *target, *check;

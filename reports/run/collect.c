@@ -193,17 +193,20 @@ static json_t *picture_json(json_t *ops, const struct history *h, const struct p
                      raw_text(p->conclusion));
 }
 
-static json_t *check_json(json_t *ops, const struct history *h, const struct check_result *c, bool is_custom) {
+static json_t *check_json(json_t *ops, const struct history *h, const struct check_result *c) {
     json_t *offending = json_array();
     for (uint32_t i = 0; i < c->ops_count && json_array_size(offending) < CHECK_OPS_MAX; i++)
         json_array_append_new(offending, op_json(ops, h, c->ops[i]));
     json_t *o = json_pack("{so ss so so so sb sb so sI so*}", "name", raw_text(text_or(c->name, "unnamed")), "verdict",
                           verdict_name(c->verdict), "detail", raw_text(text_or(c->detail, "")), "explanation",
                           raw_text(text_or(c->explanation, NULL)), "consistency", raw_text(c->consistency), "is_custom",
-                          is_custom, "has_period", c->has_period, "ops", offending, "ops_count",
+                          c->is_custom, "has_period", c->has_period, "ops", offending, "ops_count",
                           (json_int_t)c->ops_count, "picture", c->picture ? picture_json(ops, h, c->picture) : NULL);
-    const struct checker *model = is_custom || !c->name ? NULL : checker_find(c->name);
+    const struct checker *model = c->is_custom || !c->name ? NULL : checker_find(c->name);
     put(o, "model", raw_text(model ? model->name : NULL));
+    put(o, "promise", raw_text(builtin_checks[builtin_of(c)].promise));
+    put(o, "ends_run", json_boolean(check_has(c, TRAIT_ENDS_RUN)));
+    put(o, "shows_output", json_boolean(check_has(c, TRAIT_SHOWS_OUTPUT)));
     put(o, "anomaly", raw_text(text_or(c->anomaly, NULL)));
     put(o, "rule", raw_text(text_or(c->rule, NULL)));
     put(o, "not_exercised", json_boolean(c->not_exercised));
@@ -270,7 +273,7 @@ static json_t *common_json(const struct run_view *v, uint32_t places) {
     const struct report_input *in = v->in;
     json_t *ops = json_object(), *checks = json_array();
     for (size_t i = 0; i < in->checks_count; i++) {
-        json_t *check = check_json(ops, v->h, &in->checks[i], in->is_custom && in->is_custom[i]);
+        json_t *check = check_json(ops, v->h, &in->checks[i]);
         put(check, "outage", outage_json(v->h, &in->checks[i], places));
         put(check, "diagnosis", diagnosis_json(v->h, &in->checks[i], places));
         json_array_append_new(checks, check);

@@ -279,7 +279,7 @@ end
 local function evidence(data, check, has_story)
   local has_picture = has_story or #check.ops > 0 and not check.outage
   local words = check.explanation and html.pre(check.explanation)
-  local is_output = check.name == "tests" and not check.is_custom -- what the command printed says the most
+  local is_output = check.shows_output -- what the command printed says the most
   local misses = diagnosis.misses(check)
   return html.div {
     class = has_picture and "scene",
@@ -298,7 +298,7 @@ end
 function failure.sections(data)
   local first = data.culprit and data.culprit.verdict == "invalid" and data.culprit
   local others = list.filter(data.checks, function(check)
-    local has_failed_tests = check.name == "tests" and not check.is_custom and check.explanation
+    local has_failed_tests = check.shows_output and check.explanation
     local has_evidence = #check.ops > 0 or check.explanation or check.outage or check.diagnosis
     return check ~= first and (has_failed_tests or check.verdict ~= "valid" and has_evidence)
   end)

@@ -6,13 +6,10 @@
 
 #define ROUNDING_S 1e-6 /* of a measurement */
 
-/* A scenario's own check may have one of these names, but it has no measurement. */
-static const char timed_checks[] = "available majority_serves new_leader catches_up recovers progress";
-
 bool outage_of(const struct check_result *c, struct outage *out) {
     const struct measurement *m = &c->measured;
     if (c->verdict != VERDICT_INVALID || !m->unit || c->from_ns >= c->to_ns || c->to_ns == UINT64_MAX) return false;
-    if (!c->quiet_ns && (!is_word_of(timed_checks, c->name) || c->awaited == AWAITED_EQUAL_STATES)) return false;
+    if (!c->quiet_ns && (!check_has(c, TRAIT_HAS_WAIT) || c->awaited == AWAITED_EQUAL_STATES)) return false;
     if (!(m->limit >= 0) || c->quiet_ns > c->from_ns) return false; /* a stored result may be damaged */
     if (!out) return true;
 

@@ -37,8 +37,7 @@ end
 local function prepare(data)
   for _, check in ipairs(data.checks) do
     check.ops = elements.annotate(check)
-    check.has_time = check.has_period or #check.ops > 0 or check.diagnosis ~= nil
-      or check.name == "invariants" -- which ends the run at once
+    check.has_time = check.has_period or #check.ops > 0 or check.diagnosis ~= nil or check.ends_run
     for _, op in ipairs(check.model == "leases" and check.ops or {}) do
       local words = op.key and (LEASE_RESULTS[op.f] or {})[#op.numbers]
       if words then op.text = ("%s %s → " .. words):format(op.f, op.key, table.unpack(op.numbers)) end

@@ -1,4 +1,4 @@
--- What each check promises, in words for someone who does not know the check.
+-- What each model promises, in words for someone who does not know it. See base/builtin_checks.def for other checks.
 local list = require "reports.list"
 
 local PROMISES = {
@@ -31,26 +31,6 @@ local PROMISES = {
   ["leases"] = "keys live as long as their lease, and vanish together",
   ["watch watchers"] = "a watch reports every change, once and in order",
   ["sessions"] = "no client sees a key go back in time",
-  ["available"] = "no outage is too long while the cluster owes service",
-  ["majority_serves"] = "a healthy majority goes on serving during faults",
-  ["minority_refuses"] = "a minority acknowledges no write",
-  ["new_leader"] = "a healthy majority soon has a leader",
-  ["stable_leader"] = "there are no needless elections",
-  ["lag"] = "no running voter falls far behind the other replicas",
-  ["catches_up"] = "a healthy node soon catches up with the others",
-  ["latency"] = "operations are answered in time",
-  ["throughput"] = "the cluster serves enough operations each second",
-  ["throughput_recovers"] = "after a surge or a fault, the earlier throughput returns",
-  ["success"] = "enough of the requests are served",
-  ["messages"] = "an operation needs no more messages than allowed",
-  ["recovers"] = "after the faults, all that was served is served again, and the replicas work and catch up",
-  ["exits"] = "no node exits unless a fault gave it cause, or that is allowed",
-  ["logs assertions"] = "no node reports a failure unless a fault gave it cause",
-  ["tests"] = "the test commands pass, and their assertions hold",
-  ["log_rules"] = "what the nodes report keeps the rules of a replicated log",
-  ["terms"] = "a term has at most one leader",
-  ["members"] = "membership changes make progress, and the nodes agree on the members",
-  ["expectations"] = "the cluster does what the scenario expects of it",
 }
 
 -- The names of the other invariants are plain enough.
@@ -79,10 +59,8 @@ return function(check)
   local custom = ("the scenario's check “%s”"):format(check.name)
   if check.is_custom then return custom end
   if check.consistency then return ("transactions keep the consistency model “%s”"):format(check.consistency) end
-  if check.name == "invariants" then
-    if not check.rule then return "the protocol keeps its invariants" end -- an older run has it only in the reason
-    return INVARIANTS[check.rule] or ("the protocol keeps its rule “%s”"):format(check.rule)
-  end
+  if check.rule then return INVARIANTS[check.rule] or ("the protocol keeps its rule “%s”"):format(check.rule) end
+  if check.promise then return check.promise end
   local name = check.model or check.name
   if name == "watch" and only_changes(check.ops) then return "each change gets a new, higher revision" end
   for names, promise in pairs(PROMISES) do

@@ -217,7 +217,7 @@ static bool outage_shows_lost_stream(const struct failed_run *run) {
 /* A power loss took the whole stream, or a change that no race can have overwritten. */
 static bool power_loss_took_data(const struct failed_run *run) {
     const struct history *h = run->history;
-    if (strcmp(run->check->name, "available") == 0) return outage_shows_lost_stream(run);
+    if (builtin_of(run->check) == BUILTIN_AVAILABLE) return outage_shows_lost_stream(run);
     if (run->check->ops_count && !has_raced(h, run->check->ops[0]))
         return lost_power_between(h, h->complete_ns[run->check->ops[0]], lost_by_ns(run));
     return !run->check->ops_count && history_find_string(h, "stream not found") != NO_STRING &&

@@ -186,7 +186,7 @@ static void allow_for_slow_start(struct trial *t) {
 
 static bool has_file_error(const struct run_result *r) {
     const struct check_result *c = run_deciding_check(r);
-    return c && strcmp(c->name, "target") == 0;
+    return c && builtin_of(c) == BUILTIN_TARGET;
 }
 
 /* Without these operations, steps.lua sends no requests. */
@@ -334,7 +334,7 @@ static void try_failover(struct trial *t) {
     double longest_s = 0;
     for (size_t i = 0; i < t->result.checks_count; i++) {
         const struct check_result *c = &t->result.checks[i];
-        if (!strcmp(c->name, "new_leader") || !strcmp(c->name, "majority_serves"))
+        if (builtin_of(c) == BUILTIN_NEW_LEADER || builtin_of(c) == BUILTIN_MAJORITY_SERVES)
             longest_s = MAX(longest_s, c->measured.greatest);
     }
     char *advice = t->target->failover_ns

@@ -253,7 +253,7 @@ uint32_t graph_last_op(const struct check_result *c, const struct history *h, bo
 }
 
 uint32_t graph_failure_step(const struct graph *g, const struct check_result *c, const struct history *h) {
-    if (strcmp(c->name, "invariants") == 0) { /* a violation ends the run */
+    if (check_has(c, TRAIT_ENDS_RUN)) {
         for (uint32_t i = g->steps_count; i-- > 0;)
             if (g->steps[i].state.known) return i;
     }
@@ -271,7 +271,7 @@ uint64_t graph_failure_ns(const struct run_result *r, const struct history *h) {
     const struct check_result *c = run_deciding_check(r);
     if (c->has_period && !c->ops_count && c->to_ns != UINT64_MAX) return c->to_ns;
     uint32_t op = graph_last_op(c, h, true);
-    return op != GRAPH_NONE                     ? h->complete_ns[op]
-           : strcmp(c->name, "invariants") == 0 ? (uint64_t)(r->virtual_seconds * 1e9) + 1
-                                                : r->main_ns;
+    return op != GRAPH_NONE               ? h->complete_ns[op]
+           : check_has(c, TRAIT_ENDS_RUN) ? (uint64_t)(r->virtual_seconds * 1e9) + 1
+                                          : r->main_ns;
 }

@@ -31,13 +31,19 @@ void checks_insert(struct check_list *c, size_t at, struct check_result result, 
  *| @term hosts
  *| Reports which hosts a run on several machines used. */
 
-static void add_check(struct check_list *c, struct check_result result, uint32_t traits) {
-    checks_insert(c, c->count, result, traits);
+/* Lists a built-in check with the traits of its row, and those that depend on the run. */
+static void insert_check(struct check_list *c, size_t at, struct check_result result, uint32_t more_traits) {
+    checks_insert(c, at, result, builtin_checks[builtin_of(&result)].traits | more_traits);
+}
+
+static void add_check(struct check_list *c, struct check_result result) {
+    insert_check(c, c->count, result, 0);
 }
 
 void add_scenario_check(const struct judge *j, const struct scenario_check *k, struct check_list *c) {
-    add_check(c, scenario_check_judge(j, k), scenario_check_traits(k));
+    checks_insert(c, c->count, scenario_check_judge(j, k), scenario_check_traits(k));
     c->items[c->count - 1].source = k;
+    c->items[c->count - 1].result.is_custom = is_custom_check(k);
 }
 
 static struct check_result lateness_check(const struct machine_facts *m) {
@@ -53,9 +59,9 @@ static struct check_result lateness_check(const struct machine_facts *m) {
 
 static void add_log_rules(const struct facts *f, struct check_list *c) {
     struct rule_results rules = log_rules_check(f);
-    add_check(c, rules.terms, 0);
-    for (size_t i = 0; i < rules.others_count; i++) add_check(c, rules.others[i], 0);
-    add_check(c, unchecked_states_note(f), TRAIT_IN_SUMMARY);
+    add_check(c, rules.terms);
+    for (size_t i = 0; i < rules.others_count; i++) add_check(c, rules.others[i]);
+    insert_check(c, c->count, unchecked_states_note(f), TRAIT_IN_SUMMARY);
 }
 
 /* A crash explains why the cluster does not recover or serve. The first one may also explain the later ones. An exit
@@ -64,13 +70,13 @@ static void add_crash_checks(const struct facts *f, struct check_list *c, size_t
     struct check_result exits = exits_check(f), logs = logs_check(f);
     enum first_crash first = crash_list_first(f);
     bool exits_explain = exits.verdict == VERDICT_INVALID && (first != FIRST_CRASH_NONE || !recovery_has_dead_node(f));
-    checks_insert(c, exits_explain ? first_timed : c->count, exits, TRAIT_NEEDS_MACHINE | TRAIT_IN_SUMMARY);
-    checks_insert(c, first == FIRST_CRASH_LOGGED ? first_timed : c->count, logs, TRAIT_NEEDS_MACHINE);
+    insert_check(c, exits_explain ? first_timed : c->count, exits, 0);
+    insert_check(c, first == FIRST_CRASH_LOGGED ? first_timed : c->count, logs, 0);
 }
 
 bool nodes_have_failed(const struct judge *j) {
     struct check_list c = {0};
-    add_check(&c, assertions_check(j->facts), TRAIT_NEEDS_MACHINE);
+    add_check(&c, assertions_check(j->facts));
     add_log_rules(j->facts, &c);
     add_crash_checks(j->facts, &c, 0);
     known_causes_find(j->facts, &c);
@@ -87,8 +93,8 @@ bool nodes_have_failed(const struct judge *j) {
 static void run_checks(const struct judge *j, struct check_list *c) {
     const struct facts *f = j->facts;
     const uint32_t of_progress = TRAIT_NEEDS_ANSWERS | TRAIT_NEEDS_SPEED | TRAIT_NEEDS_WHOLE_RUN;
-    add_check(c, invariants_check(f), TRAIT_NEEDS_MACHINE);
-    add_check(c, assertions_check(f), TRAIT_NEEDS_MACHINE);
+    add_check(c, invariants_check(f));
+    add_check(c, assertions_check(f));
     add_log_rules(f, c);
     size_t first_timed = c->count;
     for (size_t i = 0; i < f->setup.checks_count; i++) {
@@ -96,24 +102,22 @@ static void run_checks(const struct judge *j, struct check_list *c) {
         first_timed += first_timed == c->count && !is_timed_check(k);
         list_scenario_check(j, k, c);
     }
-    add_check(c, expectations_check(f),
-              TRAIT_OF_NEMESES | TRAIT_NEEDS_MACHINE | TRAIT_NEEDS_ANSWERS | TRAIT_NEEDS_WHOLE_RUN);
+    add_check(c, expectations_check(f));
     /* A node that stays down or has exited explains why timed checks fail, so its check is listed before them. So
      * does a service that has not recovered. */
     struct check_result recovers = recovers_check(f);
     bool names_service = f->application.count && recovers.verdict == VERDICT_INVALID && recovers.lies_in;
-    checks_insert(c, names_service || recovery_has_dead_node(f) ? first_timed : c->count, recovers,
-                  TRAIT_NEEDS_MACHINE | (recovery_has_diverged(f) ? 0 : of_progress));
-    add_check(c, members_check(f),
-              TRAIT_NEEDS_MACHINE | TRAIT_IN_SUMMARY | (f->recovery.members.has_conflict ? 0 : of_progress));
-    add_check(c, tests_check(f), TRAIT_NEEDS_MACHINE | TRAIT_IN_SUMMARY);
+    insert_check(c, names_service || recovery_has_dead_node(f) ? first_timed : c->count, recovers,
+                 recovery_has_diverged(f) ? 0 : of_progress);
+    insert_check(c, c->count, members_check(f), f->recovery.members.has_conflict ? 0 : of_progress);
+    add_check(c, tests_check(f));
     add_crash_checks(f, c, first_timed);
-    add_check(c, load_check(f), TRAIT_LOAD | (f->load.checks_values ? 0 : TRAIT_IN_SUMMARY));
-    add_check(c, crashes_check(f), TRAIT_IN_SUMMARY);
-    add_check(c, faults_check(f), 0);
-    if (f->setup.machine.real_time) add_check(c, lateness_check(&f->setup.machine), 0);
+    insert_check(c, c->count, load_check(f), f->load.checks_values ? 0 : TRAIT_IN_SUMMARY);
+    add_check(c, crashes_check(f));
+    add_check(c, faults_check(f));
+    if (f->setup.machine.real_time) add_check(c, lateness_check(&f->setup.machine));
     struct check_result settings = settings_check(f);
-    checks_insert(c, settings.verdict == VERDICT_VALID ? c->count : 0, settings, TRAIT_IN_SUMMARY);
+    insert_check(c, settings.verdict == VERDICT_VALID ? c->count : 0, settings, 0);
 }
 
 /* The summary of the message is the detail of the cause, so only the advice after it may ever be reworded. */
@@ -129,18 +133,18 @@ static struct check_result protocol_check(const struct mistake_facts *m) {
 /* The protocol error of a node program has cut the run short, so only the checks of safety have something to say. */
 static void run_checks_after_protocol_error(const struct judge *j, struct check_list *c) {
     const struct facts *f = j->facts;
-    add_check(c, protocol_check(&f->setup.mistake), TRAIT_NEEDS_MACHINE);
-    add_check(c, assertions_check(f), TRAIT_NEEDS_MACHINE);
+    add_check(c, protocol_check(&f->setup.mistake));
+    add_check(c, assertions_check(f));
     for (size_t i = 0; i < f->setup.checks_count && f->history->count; i++)
         if (!(scenario_check_traits(&f->setup.checks[i]) & (TRAIT_NEEDS_WHOLE_RUN | TRAIT_OF_SERVICE)))
             list_scenario_check(j, &f->setup.checks[i], c);
-    add_check(c, logs_check(f), TRAIT_NEEDS_MACHINE);
+    add_check(c, logs_check(f));
 }
 
 /* The run has ended at time 0, so it had neither faults nor a recovery. A crash may explain the failure. */
 static void run_checks_of_first_commands(const struct facts *f, struct check_list *c) {
-    add_check(c, assertions_check(f), TRAIT_NEEDS_MACHINE);
-    add_check(c, tests_check(f), TRAIT_NEEDS_MACHINE);
+    add_check(c, assertions_check(f));
+    add_check(c, tests_check(f));
     add_crash_checks(f, c, 0);
 }
 
@@ -199,10 +203,9 @@ struct check_list judge_facts(const struct judge *j) {
     return c;
 }
 
-/* A program need not report the assertions that hold. */
-bool check_passes_silently(const char *name, bool looks_inside) {
-    if (strcmp(name, "logs") == 0 || strcmp(name, "assertions") == 0) return looks_inside;
-    return strcmp(name, "exits") == 0 || strcmp(name, "protocol") == 0;
+bool check_passes_silently(enum builtin check, bool looks_inside) {
+    uint32_t traits = builtin_checks[check].traits;
+    return traits & TRAIT_SILENT && (looks_inside || !(traits & TRAIT_LOOKS_INSIDE));
 }
 
 struct check_result *checks_results(const struct check_list *c) {

@@ -44,18 +44,6 @@ struct judge {
     bool tolerates_slowness;                 /* the violation of a timed check stops no other check */
 };
 
-/* The first five say which outside causes can make a check fail. None of those makes a system return wrong values. */
-enum check_trait {
-    TRAIT_NEEDS_MACHINE = 1,    /* a full disk, a lack of memory or a wrong setup, which can crash or slow down nodes */
-    TRAIT_NEEDS_ANSWERS = 2,    /* requests that fail for a reason outside the system */
-    TRAIT_NEEDS_SPEED = 4,      /* settings that make any cluster too slow */
-    TRAIT_NEEDS_WHOLE_RUN = 8,  /* an early end: the rest of the run could have undone the violation */
-    TRAIT_OF_SERVICE = 16,      /* clients that do not follow the leader */
-    TRAIT_IN_SUMMARY = 32,      /* the summary of a valid run includes the check's detail */
-    TRAIT_LOAD = 64,            /* it is the `load` check */
-    TRAIT_OF_NEMESES = 128,     /* a nemesis has seen the violation, so it was not seen through a service */
-    TRAIT_OF_PERFORMANCE = 256, /* it measures what busy CPUs and full links do, so these are no excuse */
-};
 struct known_violations { /* those that one check has found */
     uint64_t entries;     /* mask of the target's known causes */
     uint64_t first_ns;
@@ -114,7 +102,7 @@ void known_causes_find(const struct facts *f, struct check_list *c);      /* bef
 void known_causes_set_aside(const struct facts *f, struct check_list *c); /* after it */
 
 /* Whether a run that does not list this check has passed it. Any other check that is missing has not looked. */
-bool check_passes_silently(const char *name, bool looks_inside);
+bool check_passes_silently(enum builtin check, bool looks_inside);
 
 /* The built-in checks. Each returns NOTHING_TO_REPORT if it does not apply to the run. */
 struct check_result invariants_check(const struct facts *f);

@@ -8,8 +8,7 @@
 #include "history/reads.h"
 
 bool is_timed_check(const struct scenario_check *k) {
-    return k->kind == CHECK_SERVICE && k->service.kind != SERVICE_MINORITY_REFUSES &&
-           k->service.kind != SERVICE_MESSAGES;
+    return k->kind == CHECK_SERVICE && service_has(&k->service, TRAIT_NEEDS_MACHINE);
 }
 
 bool is_lua_check(const struct scenario_check *k) {
@@ -411,23 +410,10 @@ struct check_result scenario_check_judge(const struct judge *j, const struct sce
     return out;
 }
 
-/* Says which outside causes can explain a violation; blame.c describes them. None explains that a minority
- * acknowledged a write. An early end explains a bad average, which the rest of the run could have improved, but not
- * a maximum: an outage of 5 s stays one, however the run would have gone on. */
+/* Adds the traits that depend on the options. With `per_fault`, later faults would have raised the limit. */
 static uint32_t service_traits(const struct service_check *k) {
-    uint32_t timed = TRAIT_OF_SERVICE | TRAIT_NEEDS_MACHINE | TRAIT_NEEDS_ANSWERS;
-    uint32_t of_performance = timed | TRAIT_NEEDS_WHOLE_RUN | TRAIT_OF_PERFORMANCE;
-    switch (k->kind) {
-    case SERVICE_MINORITY_REFUSES: return 0;
-    case SERVICE_MESSAGES: return TRAIT_OF_SERVICE | TRAIT_NEEDS_WHOLE_RUN;
-    case SERVICE_LATENCY: return of_performance | (k->when == WHEN_ALWAYS ? 0 : TRAIT_NEEDS_SPEED);
-    case SERVICE_THROUGHPUT:
-    case SERVICE_THROUGHPUT_RECOVERS:
-    case SERVICE_SUCCESS: return of_performance | TRAIT_NEEDS_SPEED;
-    case SERVICE_STABLE_LEADER: /* later faults would have raised its limit */
-        return timed | TRAIT_NEEDS_SPEED | (k->per_fault ? TRAIT_NEEDS_WHOLE_RUN : 0);
-    default: return timed | TRAIT_NEEDS_SPEED; /* the rest of a run cannot lower the least value */
-    }
+    return builtin_checks[k->kind].traits | (k->when == WHEN_ALWAYS ? 0 : TRAIT_NEEDS_SPEED) |
+           (k->per_fault ? TRAIT_NEEDS_WHOLE_RUN : 0);
 }
 
 uint32_t scenario_check_traits(const struct scenario_check *k) {

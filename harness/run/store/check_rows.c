@@ -70,6 +70,7 @@ const struct field check_result_fields[] = {
     {FIELD(check_result, judged, AS_INTEGER)},
     {FIELD(check_result, judged_what, AS_STRING)},
     {FIELD(check_result, is_note, AS_FLAG)},
+    {FIELD(check_result, is_custom, AS_FLAG)},
     {FIELD(check_result, consistency, AS_STRING)},
     {FIELD(check_result, has_period, AS_FLAG)},
     {FIELD(check_result, from_ns, AS_INTEGER)},

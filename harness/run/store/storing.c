@@ -492,10 +492,16 @@ static int export_history(const char *folder, const struct history *h, const str
     return failed;
 }
 
-static bool is_custom_check(const struct scenario *k, const char *name) {
-    for (size_t i = 0; i < k->checks_count; i++)
-        if (k->checks[i].kind == CHECK_LUA && strcmp(k->checks[i].name, name) == 0) return true;
-    return false;
+/* Runs up to 0.6.0 lack is_custom, so the names of the scenario's checks must tell. The caller frees the array. */
+static struct check_result *with_custom_marks(const struct check_result *checks, size_t count, const struct script *s) {
+    struct check_result *out = xcalloc(count + 1, sizeof *out);
+    const struct scenario *k = s ? script_scenario(s) : NULL;
+    for (size_t i = 0; i < count; i++)
+        if ((out[i] = checks[i]).is_custom) k = NULL;
+    for (size_t i = 0; k && i < count; i++)
+        for (const struct scenario_check *c = k->checks; c < k->checks + k->checks_count; c++)
+            out[i].is_custom |= is_custom_check(c) && strcmp(c->name, out[i].name) == 0;
+    return out;
 }
 
 int run_write_report(struct rundb *s, const struct run_info *info, const struct history *h,
@@ -508,16 +514,13 @@ int run_write_report(struct rundb *s, const struct run_info *info, const struct 
     if (!stored) return -1;
     char *command = run_replay_command(&o);
     struct script *script = run_load_script(&o, NULL);
-    bool *is_custom = xcalloc(checks_count + 1, sizeof *is_custom);
-    for (size_t i = 0; script && i < checks_count; i++)
-        is_custom[i] = is_custom_check(script_scenario(script), checks[i].name);
+    struct check_result *marked = with_custom_marks(checks, checks_count, script);
     struct report_input in = {
         .run = info,
         .rundb = s,
         .history = h,
-        .checks = checks,
+        .checks = marked,
         .checks_count = checks_count,
-        .is_custom = is_custom,
         .nodes = run_info_nodes(info),
         .doc = script ? script_scenario(script)->doc : NULL,
         .replay_command = command,
@@ -525,7 +528,7 @@ int run_write_report(struct rundb *s, const struct run_info *info, const struct 
         .main_ns = run_info_main_ns(info),
     };
     int failed = export_history(folder, h, script, e) ? -1 : report_html(&in, path, path_size, warning, e);
-    free(is_custom);
+    free(marked);
     script_free(script);
     free(command);
     stored_options_free(stored);

@@ -395,26 +395,12 @@ static int new_lua_check(lua_State *L) {
  *| @options CheckOptions
  *| @example(own) messages { per_op = 30 } */
 static const struct {
-    const char *name, *example;
-    bool takes_service, takes_quorum; /* options for a target with services */
+    enum { TAKES_SERVICE = 1, TAKES_QUORUM = 2 } takes; /* options for a target with services */
+    const char *example;
 } service_checks[SERVICE_KINDS] = {
-    [SERVICE_NEW_LEADER] = {"new_leader", "new_leader { within = SECONDS }", true, true},
-    [SERVICE_STABLE_LEADER] = {"stable_leader", "stable_leader { elections = NUMBER }", true},
-    [SERVICE_MAJORITY_SERVES] = {"majority_serves", "majority_serves { within = SECONDS }", false, true},
-    [SERVICE_MINORITY_REFUSES] = {"minority_refuses", "minority_refuses {}", true},
-    [SERVICE_LAG] = {"lag", "lag { entries = NUMBER }", true},
-    [SERVICE_CATCHES_UP] = {"catches_up", "catches_up { within = SECONDS }", true},
-    [SERVICE_LATENCY] = {"latency", "latency { p99 = SECONDS }"},
-    [SERVICE_THROUGHPUT] = {"throughput", "throughput { at_least = OPERATIONS_PER_SECOND }"},
-    [SERVICE_SUCCESS] = {"success", "success { at_least = 0.99 }"},
-    [SERVICE_MESSAGES] = {"messages", "messages { per_op = NUMBER }"},
-    [SERVICE_AVAILABLE] = {"available", "available { within = 5 }", false, true},
-    [SERVICE_THROUGHPUT_RECOVERS] = {"throughput_recovers", "throughput_recovers { within = SECONDS }"},
+#define SERVICE_CHECK(constant, name, traits, takes, example, ...) {takes, #name " " example},
+#include "base/builtin_checks.def"
 };
-
-const char *service_name(enum service_kind kind) {
-    return service_checks[kind].name;
-}
 
 static void read_times(struct fields *f, struct service_check *check) {
     static const char *const names[WHEN_COUNT] = {"always", "before", "during", "after"};
@@ -505,8 +491,8 @@ static int new_service_check(lua_State *L) {
     default: fields_seconds(&f, "within", 0.000001, SECONDS_MAX, &check.limit_ns);
     }
     fields_boolean(&f, "optional", &check.optional);
-    if (service_checks[check.kind].takes_service) fields_string(&f, "service", &check.service);
-    if (service_checks[check.kind].takes_quorum) fields_count(&f, "quorum", 1, MEMBERS_MAX, &check.quorum);
+    if (service_checks[check.kind].takes & TAKES_SERVICE) fields_string(&f, "service", &check.service);
+    if (service_checks[check.kind].takes & TAKES_QUORUM) fields_count(&f, "quorum", 1, MEMBERS_MAX, &check.quorum);
     fields_end(&f); /* first, because an unknown field may have been meant as the limit */
     if (!has_limit) script_fail(L, "%s: the limit is missing; write %s", name, service_checks[check.kind].example);
     push_new_check(L, CHECK_SERVICE, name)->service = check;

@@ -200,8 +200,8 @@ static void add_run(struct compare *k, uint32_t side, uint32_t number, struct co
     run->verdict = run->done ? r->verdict : VERDICT_UNKNOWN;
     run->measured = &result->measured;
     /* The scenario's limits on speed are for its own parameters. Too few operations are excused only by overload. */
-    run->slow =
-        k->sweep && run->done && r->only_speed && (result->measured.overloaded || strcmp(r->check, "load") != 0);
+    run->slow = k->sweep && run->done && r->only_speed &&
+                (result->measured.overloaded || builtin_find(r->check) != BUILTIN_LOAD);
     if (k->sweep && !run->slow && r->verdict == VERDICT_INVALID && *r->undecided) {
         size_t used = strlen(r->why); /* the reason may be a limit on speed, which alone would be excused */
         snprintf(r->why + used, sizeof r->why - used, "; also unknown: %s", r->undecided);

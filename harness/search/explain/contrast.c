@@ -60,11 +60,12 @@ static bool lacks_its_faults(const struct contrast *c, const struct history *h) 
 /* Only the check that failed counts. Others may be unknown just because a fault is missing or the run is short. A
  * liveness check that is not exercised without a fault has found no outage. */
 static enum neighbour_outcome outcome_of(const struct run_result *r, const struct run_result *failure) {
-    const char *name = run_deciding_check(failure)->name;
-    bool is_outage = outage_of(run_deciding_check(failure), NULL);
+    const struct check_result *failed = run_deciding_check(failure);
+    bool is_outage = outage_of(failed, NULL);
     if (r->verdict == VERDICT_INVALID) return fails_alike(r, failure) ? FAILS : NOT_COUNTED;
     for (const struct check_result *k = r->checks; k < r->checks + r->checks_count; k++)
-        if (strcmp(k->name, name) == 0 && k->verdict != VERDICT_VALID && !(is_outage && k->not_exercised))
+        if (strcmp(k->name, failed->name) == 0 && k->is_custom == failed->is_custom && k->verdict != VERDICT_VALID &&
+            !(is_outage && k->not_exercised))
             return NOT_COUNTED;
     return PASSES;
 }

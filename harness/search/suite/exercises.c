@@ -65,7 +65,7 @@ static void add_regression_run(const struct suite *s, const struct test *t, cons
     bool is_listed = false, has_calm_load = false;
     for (size_t i = 0; i < r->checks_count; i++) is_listed |= strcmp(r->checks[i].name, check) == 0;
     if (!is_listed)
-        tally_count(s->exercises, group_of(s, t), check, check_passes_silently(check, t->options.invariants), log);
+        tally_count(s->exercises, group_of(s, t), check, check_passes_silently(builtin_find(check), t->options.invariants), log);
 
     bool serves = serves_without_faults(worker_last_history(), &has_calm_load);
     if (has_calm_load) tally_count(s->exercises, group_of(s, t), CALM_LOAD, serves, log);

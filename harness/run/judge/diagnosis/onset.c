@@ -124,10 +124,9 @@ static void add_to_reason(struct check_result *c, const char *clause) {
 }
 
 void diagnose_failure(const struct facts *f, struct check_result *c) {
-    /* A scenario's own check may have one of these names, but it has no measurement. */
     bool has_wait = c->measured.unit && c->from_ns < c->to_ns && c->awaited != AWAITED_EQUAL_STATES;
-    if (has_wait && strcmp(c->name, "recovers") == 0) date_recovery(&f->service, c);
-    if (has_wait && strcmp(c->name, "progress") == 0 && c->ops_count) date_progress(f->history, c);
+    if (has_wait && builtin_of(c) == BUILTIN_RECOVERS) date_recovery(&f->service, c);
+    if (has_wait && builtin_of(c) == BUILTIN_PROGRESS && c->ops_count) date_progress(f->history, c);
     struct diagnosis *d = &c->diagnosis;
     if (d->trouble != TROUBLE_OUTAGE && !d->misses) return;
     find_nearest(f, d);

@@ -116,7 +116,7 @@ static struct check_result judge_each_service(const struct facts *f, const struc
         if (!is_selected(s, k)) continue;
         /* `status` need not tell roles, so only the run shows whether a service has one leader. */
         bool has_one_leader = !(f->service.with_several_leaders & s->nodes) && was_led(&f->service, s->nodes);
-        if (is_of_leaders(k) && !k->service && !has_one_leader) {
+        if (service_has(k, TRAIT_OF_LEADERS) && !k->service && !has_one_leader) {
             parts_skip(&parts, s->name, "it has several leaders, or never reported one");
             continue;
         }

@@ -4,7 +4,7 @@
 #include "harness/run/judge/results.h"
 
 static bool is_of_outages(const struct service_check *k) {
-    return k->kind == SERVICE_AVAILABLE || k->kind == SERVICE_MAJORITY_SERVES;
+    return service_has(k, TRAIT_OF_OUTAGES);
 }
 
 /* Returns the mask of the groups that requests went to. */
@@ -76,7 +76,7 @@ static void add_group(const struct facts *f, const struct service_check *k, cons
                       struct parts *parts) {
     struct phrase name = show("group %s (%s)", g->name, node_names_of(g->nodes).text);
     bool has_leader = g->leaders ? g->leaders == LEADERS_ONE : was_led(&f->service, g->nodes);
-    if (is_of_leaders(k) && !has_leader) {
+    if (service_has(k, TRAIT_OF_LEADERS) && !has_leader) {
         parts_skip(parts, name.text, "it has several leaders, or none");
         return;
     }

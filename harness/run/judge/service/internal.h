@@ -31,7 +31,6 @@ struct subject subject_of(const struct facts *f, const struct service_check *k, 
 struct subject subject_of_group(const struct facts *f, const struct service_check *k,
                                 uint8_t group); /* 0: all groups */
 struct check_result judge_groups(const struct facts *f, const struct service_check *k);
-bool is_of_leaders(const struct service_check *k);
 bool judges_replicas(const struct service_check *k); /* their leaders or indices, and not what clients get */
 bool was_led(const struct service_facts *f, uint32_t nodes);
 
@@ -197,6 +196,5 @@ void report_unknown_nodes(const struct service_check *k, size_t count, struct ch
 void service_name_operation(struct check_result *out, uint32_t op); /* records op as the cause of the violation */
 
 typedef void service_function(const struct timeline *t, const struct service_check *k, struct check_result *out);
-service_function judge_available, judge_new_leader, judge_stable_leader, judge_majority_serves, judge_minority_refuses,
-    judge_lag, judge_catches_up, judge_latency, judge_throughput, judge_success, judge_messages,
-    judge_throughput_recovers;
+#define SERVICE_CHECK(constant, name, ...) service_function judge_##name;
+#include "base/builtin_checks.def"

@@ -168,12 +168,8 @@ struct check_result judge_subject(const struct facts *f, const struct service_ch
     return out;
 }
 
-bool is_of_leaders(const struct service_check *k) {
-    return k->kind == SERVICE_NEW_LEADER || k->kind == SERVICE_STABLE_LEADER;
-}
-
 bool judges_replicas(const struct service_check *k) {
-    return is_of_leaders(k) || k->kind == SERVICE_LAG || k->kind == SERVICE_CATCHES_UP;
+    return service_has(k, TRAIT_OF_LEADERS | TRAIT_OF_INDICES);
 }
 
 bool was_led(const struct service_facts *f, uint32_t nodes) {
