@@ -9,8 +9,7 @@
 #define ROUND_NS_MIN NS_PER_MS   /* or a tiny limit would stop the time */
 
 static bool is_outage_check(const struct scenario_check *k) {
-    return k->kind == CHECK_SERVICE &&
-           (k->service.kind == SERVICE_AVAILABLE || k->service.kind == SERVICE_MAJORITY_SERVES);
+    return k->kind == CHECK_SERVICE && service_has(&k->service, TRAIT_OF_OUTAGES);
 }
 
 uint32_t outage_checks_count(const struct scenario *s) {

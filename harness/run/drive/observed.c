@@ -183,8 +183,7 @@ static bool has_current_index(struct runner *r, uint8_t node, const struct node_
 static bool checks_indices(const struct runner *r) {
     for (size_t i = 0; i < r->scenario->checks_count; i++) {
         const struct scenario_check *k = &r->scenario->checks[i];
-        if (k->kind == CHECK_SERVICE && (k->service.kind == SERVICE_LAG || k->service.kind == SERVICE_CATCHES_UP))
-            return true;
+        if (k->kind == CHECK_SERVICE && service_has(&k->service, TRAIT_OF_INDICES)) return true;
     }
     return false;
 }

@@ -71,13 +71,13 @@ static bool remove_failure(struct exit_facts *x, const struct check_result *c) {
 }
 
 static const struct incident_check {
-    const char *name;
+    enum builtin check;
     struct check_result (*judge)(const struct facts *f);
     bool (*remove)(struct exit_facts *x, const struct check_result *c);
 } incident_checks[] = {
-    {"exits", exits_check, remove_exit},
-    {"logs", logs_check, remove_failure},
-    {"assertions", assertions_check, remove_failure},
+    {BUILTIN_EXITS, exits_check, remove_exit},
+    {BUILTIN_LOGS, logs_check, remove_failure},
+    {BUILTIN_ASSERTIONS, assertions_check, remove_failure},
 };
 
 static void note_known(struct known_violations *k, uint64_t entries, const struct check_result *c) {
@@ -117,8 +117,8 @@ void known_causes_find(const struct facts *f, struct check_list *c) {
         if (!entries) continue;
         k->is_known = true;
         note_known(&k->known, entries, &k->result);
-        for (size_t i = 0; i < sizeof incident_checks / sizeof *incident_checks && !k->source; i++)
-            if (strcmp(k->result.name, incident_checks[i].name) == 0) look_behind_known(f, &incident_checks[i], k);
+        for (size_t i = 0; i < sizeof incident_checks / sizeof *incident_checks; i++)
+            if (builtin_of(&k->result) == incident_checks[i].check) look_behind_known(f, &incident_checks[i], k);
     }
 }
 
@@ -131,7 +131,7 @@ static bool may_follow(const struct facts *f, const struct listed_check *k, cons
     const uint32_t of_progress = TRAIT_NEEDS_ANSWERS | TRAIT_NEEDS_SPEED;
     if (!earlier->known.entries || !(earlier->traits & (TRAIT_NEEDS_MACHINE | of_progress))) return false;
     if (!(k->traits & (of_progress | TRAIT_LOAD)) || violation_ended_before(k, earlier->known.first_ns)) return false;
-    bool names_dead_nodes = !k->source && strcmp(k->result.name, "recovers") == 0 && recovery_has_dead_node(f);
+    bool names_dead_nodes = builtin_of(&k->result) == BUILTIN_RECOVERS && recovery_has_dead_node(f);
     return !names_dead_nodes || !(k->result.nodes & ~earlier->known.nodes);
 }
 

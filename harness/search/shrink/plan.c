@@ -6,11 +6,8 @@
 #define MESSAGES_MAX 200u /* each message becomes a fault, and at most FAULTS_MAX faults can be active */
 
 /* Returns true if this check of the scenario may depend on when operations ran, and not only on their results. */
-static bool depends_on_timing(const struct scenario *k, const char *check) {
-    for (const struct scenario_check *c = k->checks; c < k->checks + k->checks_count; c++)
-        if (strcmp(c->name, check) == 0)
-            return c->kind != CHECK_LINEARIZABLE && c->kind != CHECK_MODEL && c->kind != CHECK_NAMED;
-    return false;
+static bool depends_on_timing(const struct check_result *c) {
+    return c->is_custom || check_has(c, TRAIT_IN_LUA) || (uint32_t)builtin_of(c) < SERVICE_KINDS;
 }
 
 /* Returns true if the plan may list the operations, so that edits can remove them. Removal could make a correct system
@@ -19,7 +16,7 @@ static bool can_list_ops(const struct plan_origin *origin) {
     const struct scenario *k = origin->scenario;
     const struct checker *model = checker_find(origin->check);
     return !k->own_recipes && !k->world.tests.enabled && origin->history->count <= PLAN_OPS_MAX &&
-           !(model && model->needs_releases) && !depends_on_timing(k, origin->check);
+           !(model && model->needs_releases);
 }
 
 static void list_ops(struct plan *p) {
@@ -71,23 +68,23 @@ int plan_record(const struct run_options *o, struct plan_origin *origin, struct 
         run_result_free(&result);
         return -1;
     }
-    const char *check = run_deciding_check(&result)->name;
+    const struct check_result *check = run_deciding_check(&result);
     origin->scenario = script_scenario(origin->script);
     origin->history = runner_history(origin->runner);
     origin->text = script_drawn_text(origin->script, o->scenario_text);
     if (!origin->text) origin->text = xformat("%.*s", (int)o->scenario_text.size, o->scenario_text.data);
     origin->has_other_causes = result.follows_cause || run_has_stopped_check(&result);
-    origin->sets_its_limit = depends_on_timing(origin->scenario, check) || strcmp(check, "expectations") == 0;
-    origin->broke_invariant = strcmp(check, "invariants") == 0;
-    origin->liveness = strcmp(check, "recovers") == 0 || depends_on_timing(origin->scenario, check);
-    origin->check = xstrdup(check);
+    origin->sets_its_limit = depends_on_timing(check) || check_has(check, TRAIT_OF_NEMESES);
+    origin->broke_invariant = check_has(check, TRAIT_ENDS_RUN);
+    origin->liveness = depends_on_timing(check) || check_has(check, TRAIT_HAS_WAIT);
+    origin->check = xstrdup(check->name);
     origin->why = xstrdup(result.why);
     origin->events = result.events;
     origin->violation_ns = graph_failure_ns(&result, origin->history);
     snprintf(origin->cause, sizeof origin->cause, "%s", result.cause);
     origin->options.cause = origin->has_other_causes ? origin->cause : NULL;
     origin->options.test_file = NULL;
-    out->has_ops = can_list_ops(origin);
+    out->has_ops = can_list_ops(origin) && !depends_on_timing(check);
     out->time_ns = origin->options.time_ns ? origin->options.time_ns : origin->scenario->time_ns;
     out->end_ns = result.main_ns;
     out->world = origin->scenario->world;

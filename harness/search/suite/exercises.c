@@ -32,9 +32,7 @@ static bool was_exercised(const struct check_result *c) {
 
 /* An optional check that does not suit the target ends as a note. */
 static bool was_skipped(const struct check_result *c) {
-    for (uint32_t kind = 0; kind < SERVICE_KINDS && c->is_note && c->verdict == VERDICT_VALID; kind++)
-        if (strcmp(c->name, service_name(kind)) == 0) return true;
-    return false;
+    return c->is_note && c->verdict == VERDICT_VALID && (uint32_t)builtin_of(c) < SERVICE_KINDS;
 }
 
 /* Returns whether the system served each kind of operation that it got without a fault: those that ended before the
@@ -65,7 +63,8 @@ static void add_regression_run(const struct suite *s, const struct test *t, cons
     bool is_listed = false, has_calm_load = false;
     for (size_t i = 0; i < r->checks_count; i++) is_listed |= strcmp(r->checks[i].name, check) == 0;
     if (!is_listed)
-        tally_count(s->exercises, group_of(s, t), check, check_passes_silently(builtin_find(check), t->options.invariants), log);
+        tally_count(s->exercises, group_of(s, t), check,
+                    check_passes_silently(builtin_find(check), t->options.invariants), log);
 
     bool serves = serves_without_faults(worker_last_history(), &has_calm_load);
     if (has_calm_load) tally_count(s->exercises, group_of(s, t), CALM_LOAD, serves, log);

@@ -508,7 +508,8 @@ static void on_report(void *ctx, const struct pool_report *r) {
     t->results[(uint32_t)r->index] =
         outcome == OUTCOME_VALID
             ? (struct seed_result){outcome, r->wall_seconds, .run = *r->run ? xstrdup(r->run) : NULL}
-            : (struct seed_result){outcome, r->wall_seconds, xstrdup(r->check), xstrdup(r->why), xstrdup(r->run)};
+            : (struct seed_result){outcome,         r->wall_seconds, xstrdup(r->check),
+                                   xstrdup(r->why), xstrdup(r->run), .broke_invariant = *r->invariant};
     memcpy(t->results[(uint32_t)r->index].figures, r->figures, sizeof r->figures);
     if (!t->done++ || r->ops_ok < t->ops_ok_min) t->ops_ok_min = r->ops_ok;
     findings_collect(&t->findings, r, t->options.seed + (uint32_t)r->index);

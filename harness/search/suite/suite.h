@@ -30,6 +30,7 @@ struct seed_result {
     double seconds;
     char *check, *why, *run;     /* the first two are NULL for a valid run, and so is the third unless it was stored */
     double figures[KEY_FIGURES]; /* of a valid run, if it was measured */
+    bool broke_invariant;
 };
 
 struct test_progress { /* the counters of a test, in memory that is shared with the workers */

@@ -175,10 +175,10 @@ static json_t *all_seeds(const struct suite *s, const struct test *t) {
     return seeds;
 }
 
-static uint64_t count_failed_in(const struct test *t, enum outcome outcome, const char *check) {
+static uint64_t count_broken_invariants(const struct test *t, enum outcome outcome) {
     uint64_t count = 0;
     for (size_t n = 0; n < t->results_count; n++)
-        count += t->results[n].outcome == outcome && strcmp(t->results[n].check, check) == 0;
+        count += t->results[n].outcome == outcome && t->results[n].broke_invariant;
     return count;
 }
 
@@ -200,13 +200,13 @@ static json_t *expected_note(const struct suite *s, const struct test *t) {
     const char *mutant = s->batch.request.options.mutant;
     if (!t->counts[OUTCOME_EXPECTED]) return json_null();
     if (mutant && *mutant) buffer_printf(&out, "note: the scenario expects to fail with the mutant %s\n", mutant);
-    if (!*t->expected && count_failed_in(t, OUTCOME_EXPECTED, "invariants") == t->counts[OUTCOME_EXPECTED])
+    if (!*t->expected && count_broken_invariants(t, OUTCOME_EXPECTED) == t->counts[OUTCOME_EXPECTED])
         buffer_printf(&out, "note: only invariants caught it; to test the scenario's checks, add --no-invariants\n");
     return take_text(&out);
 }
 
 static const char *expectation_advice(const struct test *t) {
-    if (count_failed_in(t, OUTCOME_INVALID, "invariants")) return "an invariant failed first, so add --no-invariants";
+    if (count_broken_invariants(t, OUTCOME_INVALID)) return "an invariant failed first, so add --no-invariants";
     return t->counts[OUTCOME_INVALID] ? "another check failed instead" : "try more seeds, or remove its expect field";
 }
 
