@@ -398,7 +398,7 @@ static const struct {
     enum { TAKES_SERVICE = 1, TAKES_QUORUM = 2 } takes; /* options for a target with services */
     const char *example;
 } service_checks[SERVICE_KINDS] = {
-#define SERVICE_CHECK(constant, name, traits, takes, example, ...) {takes, #name " " example},
+#define SERVICE_CHECK(constant, name, cause, traits, takes, example, ...) {takes, #name " " example},
 #include "base/builtin_checks.def"
 };
 

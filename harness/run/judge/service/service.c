@@ -7,18 +7,8 @@ static const struct {
     service_function *judge;
     enum cause_kind cause;
 } kinds[SERVICE_KINDS] = {
-    [SERVICE_NEW_LEADER] = {judge_new_leader, CAUSE_SLOW_ELECTION},
-    [SERVICE_STABLE_LEADER] = {judge_stable_leader, CAUSE_NEEDLESS_ELECTION},
-    [SERVICE_MAJORITY_SERVES] = {judge_majority_serves, CAUSE_MAJORITY_OUTAGE},
-    [SERVICE_MINORITY_REFUSES] = {judge_minority_refuses, CAUSE_MINORITY_WRITE},
-    [SERVICE_LAG] = {judge_lag, CAUSE_REPLICATION_LAG},
-    [SERVICE_CATCHES_UP] = {judge_catches_up, CAUSE_SLOW_CATCH_UP},
-    [SERVICE_LATENCY] = {judge_latency, CAUSE_HIGH_LATENCY},
-    [SERVICE_THROUGHPUT] = {judge_throughput, CAUSE_LOW_THROUGHPUT},
-    [SERVICE_SUCCESS] = {judge_success, CAUSE_HIGH_ERROR_RATE},
-    [SERVICE_MESSAGES] = {judge_messages, CAUSE_TOO_MANY_MESSAGES},
-    [SERVICE_AVAILABLE] = {judge_available, CAUSE_OUTAGE},
-    [SERVICE_THROUGHPUT_RECOVERS] = {judge_throughput_recovers, CAUSE_LASTING_SLOWDOWN},
+#define SERVICE_CHECK(constant, name, cause, ...) {judge_##name, CAUSE_##cause},
+#include "base/builtin_checks.def"
 };
 
 void times_add(struct times *t, uint64_t time_ns) {
