@@ -390,7 +390,10 @@ static void assert_complete(const char *name, const struct field *fields, size_t
         memset(covered + f->count_offset, (int)f->count_size, f->count_size);
         if (f->kind == AS_OBJECT) assert_complete(f->name, f->fields, 0, f->size);
     }
-    if (fields == check_result_fields) memset(covered + offsetof(struct check_result, picture), 8, sizeof(uintptr_t));
+    if (fields == check_result_fields) { /* the stored caveats and notes.json have the texts of the notes */
+        memset(covered + offsetof(struct check_result, picture), 8, sizeof(uintptr_t));
+        memset(covered + offsetof(struct check_result, notes), 8, sizeof(struct notes));
+    }
     for (size_t at = from, gap = 0; at <= size; at++) {
         if (covered[at] && gap >= covered[at]) fail_msg("the table of %s lacks a field before byte %zu", name, at);
         gap = covered[at] ? 0 : gap + 1;

@@ -395,9 +395,9 @@ static void a_field_of_another_kind_of_fault_gets_a_warning(void **state) {
                                "c:inject { kind = 'kill', nodes = { 1 }, loss = 0.5 } end",
                                1);
     stage_run(&t, 1);
-    assert_null(script_warning(t.s, 0));
+    assert_int_equal(script_notes(t.s)->count, 0);
     stage_run(&t, 3);
-    assert_string_equal(script_warning(t.s, 0),
+    assert_string_equal(script_notes(t.s)->items[0].text,
                         "test.lua:2: fault: harrow ignores the field 'loss', which a kill fault does not have");
     assert_int_equal(quiet_world_in_force(t.w), 3);
     stage_free(&t);
