@@ -71,7 +71,7 @@ run hunt s.lua --seeds 1..12
 expect_says "unknown runs are counted by reason" "$out" '^ +[0-9]+  faults: no fault started$'
 expect_says "each reason by itself" "$out" '^ +[0-9]+  load: too few operations succeeded$'
 run hunt s.lua --seeds 1..2 --set nodes=2
-expect "a hunt warns once of a cluster that survives no fault" [ "$(grep -c '^note ' out.txt)" = 1 ]
+expect "a hunt warns once of a cluster that survives no fault" [ "$(grep -c '^note .*2 nodes' out.txt)" = 1 ]
 cat >cas.lua <<'LUA'
 return { nodes = 3, time = 2, min_ops = 1, workload = generator { clients = 2, gen.stagger(0.05, gen.mix {
   gen.repeated { f = "read", key = "x" }, gen.repeated { f = "cas", key = "x", value = { 1, 2 } } }) } }
