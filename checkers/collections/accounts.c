@@ -253,6 +253,6 @@ void check_echo(const struct history *h, const struct check_options *o, struct c
                          plural(answered));
     else
         result_set(out, VERDICT_UNKNOWN,
-                   "no reply is wrong, but only %u of %u requests got one; Maelstrom counts the others as errors",
-                   answered, h->count);
+                   "no reply is wrong, but only %u of %u request%s got one; Maelstrom counts the others as errors",
+                   answered, h->count, plural(h->count));
 }

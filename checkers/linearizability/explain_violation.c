@@ -155,7 +155,7 @@ static void explain_otherwise(const struct counterexample *ce, const struct call
         buffer_printf(out, "%s was acknowledged", show_op_of(NULL, h, last->op).text);
     else
         buffer_printf(out, "%s", show_observation(h, last->op).text);
-    buffer_printf(out, ", but no order of %u operations allows it", ce->least.count);
+    buffer_printf(out, ", but no order of %u operation%s allows it", ce->least.count, plural(ce->least.count));
     if (!ce->could_be_known) return;
     buffer_printf(out, "; valid values: ");
     print_could_be(ce, out);
@@ -173,12 +173,12 @@ static void print_evidence(const struct counterexample *ce, const struct partiti
     uint32_t position = 0;
     while (whole->calls[whole->returns[position]].op != ce->stuck) position++;
     if (position) {
-        buffer_printf(text,
-                      "Of its %u completed operations, %s the first %u to end are linearizable. The next one is not:\n",
-                      whole->returns_count, ce->prefix_exact ? "exactly" : "perhaps", position);
+        buffer_printf(
+            text, "Of its %u completed operations, %s the first %u to end %s linearizable. The next one is not:\n",
+            whole->returns_count, ce->prefix_exact ? "exactly" : "perhaps", position, position == 1 ? "is" : "are");
     } else {
-        buffer_printf(text, "Of its %u completed operations, even the first to end is not linearizable:\n",
-                      whole->returns_count);
+        buffer_printf(text, "Of its %u completed operation%s, even the first to end is not linearizable:\n",
+                      whole->returns_count, plural(whole->returns_count));
     }
     check_print_ops(h, &ce->stuck, 1, text);
     if (ce->could_be_known && last->op == ce->stuck) {

@@ -108,7 +108,7 @@ void check_watchers(const struct history *h, const struct check_options *o, stru
         result_set(out, VERDICT_UNKNOWN, "the watchers agree, but client %s did not catch up with the others",
                    client_name(h, behind).text);
     else if (valid)
-        result_set_valid(out, changes, "%u watchers saw the same %u change%s", count, w.values_count,
+        result_set_valid(out, changes, "%u watcher%s saw the same %u change%s", count, plural(count), w.values_count,
                          plural(w.values_count));
     map64_free(&w.by_process);
     map64_free(&w.by_revision);

@@ -90,7 +90,8 @@ static void show_progress(const struct shrink_progress *p) {
     char estimate[48] = "";
     uint64_t left_s = p->left_ns / NS_PER_S + 1;
     if (p->left_ns) snprintf(estimate, sizeof estimate, ", up to %lu:%02lu more", left_s / 60, left_s % 60);
-    progress_show("shrinking: %lu runs%s; %lu faults and %lu operations left", p->runs, estimate, p->faults, p->ops);
+    progress_show("shrinking: %lu run%s%s; %lu fault%s and %lu operation%s left", p->runs, plural(p->runs), estimate,
+                  p->faults, plural(p->faults), p->ops, plural(p->ops));
 }
 
 /* Saves the shrunk scenario in the run's folder, and stores a run of it. Sets *path unless it was not saved. */

@@ -38,8 +38,9 @@ static void free_run(struct stored_run *r) {
 
 static void print_run_info(const struct run_info *i) {
     printf("run       %s, started %s, %s\n", i->run, i->started_at, i->state);
-    printf("scenario  %s on %s%s%s in the %s world, %u nodes, seed %lu\n", i->scenario_path, i->target,
-           *i->mutant ? " with mutant " : "", i->mutant, i->world, run_info_nodes(i), i->seed);
+    printf("scenario  %s on %s%s%s in the %s world, %u node%s, seed %lu\n", i->scenario_path, i->target,
+           *i->mutant ? " with mutant " : "", i->mutant, i->world, run_info_nodes(i), plural(run_info_nodes(i)),
+           i->seed);
     if (strcmp(i->state, "done") == 0)
         printf("duration  %.1f simulated seconds in %.2f s; %lu events, trace hash %016lx\n", i->virtual_seconds,
                i->wall_seconds, i->events, i->trace_hash);
@@ -105,8 +106,8 @@ static void print_ops(const struct history *h, uint32_t shown) {
     for (uint32_t i = 0; i < count; i++) ops[i] = first + i;
     struct buffer text = {0};
     check_print_ops(h, ops, count, &text);
-    printf("\n%s %u of %u operations\n%.*s", first ? "the last" : "all", count, h->count, (int)text.size,
-           text.data ? (const char *)text.data : "");
+    printf("\n%s %u of %u operation%s\n%.*s", first ? "the last" : "all", count, h->count, plural(h->count),
+           (int)text.size, text.data ? (const char *)text.data : "");
     buffer_free(&text);
     free(ops);
 }

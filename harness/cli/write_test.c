@@ -6,7 +6,7 @@
 #include "harness/run/result/verdict.h"
 
 static void show_progress(uint64_t runs, double share_of_budget) {
-    progress_show("trying forms of the test on fresh seeds: %lu runs, %.0f %% of the budget", runs,
+    progress_show("trying forms of the test on fresh seeds: %lu run%s, %.0f %% of the budget", runs, plural(runs),
                   100 * share_of_budget);
 }
 

@@ -230,7 +230,7 @@ static void show_progress(void *ctx) {
         else
             string_append(left, sizeof left, oldest.percent < 100 ? "is at %d %%" : "recovers", oldest.percent);
     }
-    progress_show("%lu seeds, %.0f per minute, %lu failed%s", b->totals.done,
+    progress_show("%lu seed%s, %.0f per minute, %lu failed%s", b->totals.done, plural(b->totals.done),
                   (double)b->totals.done / batch_seconds(b) * 60, h->failed, left);
 }
 
