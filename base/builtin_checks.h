@@ -25,11 +25,13 @@ enum check_trait {
     TRAIT_LOOKS_INSIDE = 1 << 16,   /* with that: unless the run has --no-invariants, which turns it off */
     TRAIT_SHOWS_OUTPUT = 1 << 17,   /* its explanation is a program's output, which may show a bug with any verdict */
     TRAIT_IN_LUA = 1 << 18,         /* a scenario lists it, and the judge treats it like the scenario's own checks */
+    TRAIT_NEEDS_TRIES = 1 << 19,    /* it reads the tries of requests, which harrow keeps only on demand */
 
     /* An early end explains a bad average, which the rest of the run could have improved, but not a maximum: an outage
      * of 5 s stays one, however the run would have gone on. */
     TRAITS_TIMED = TRAIT_OF_SERVICE | TRAIT_NEEDS_MACHINE | TRAIT_NEEDS_ANSWERS,
     TRAITS_OF_WAITS = TRAITS_TIMED | TRAIT_NEEDS_SPEED | TRAIT_HAS_WAIT,
+    TRAITS_OF_OUTAGES = TRAITS_OF_WAITS | TRAIT_OF_OUTAGES | TRAIT_NEEDS_TRIES,
     TRAITS_OF_AVERAGES = TRAITS_TIMED | TRAIT_NEEDS_WHOLE_RUN | TRAIT_OF_PERFORMANCE,
 };
 

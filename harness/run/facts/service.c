@@ -54,7 +54,9 @@ void collect_tries(struct facts *f) {
 }
 
 bool checks_need_tries(const struct runner *r) {
-    return outage_checks_count(r->scenario) || !r->target->transparent; /* the latter for `recovers` */
+    for (const struct scenario_check *k = r->scenario->checks; k < r->scenario->checks + r->scenario->checks_count; k++)
+        if (k->kind == CHECK_SERVICE && service_has(&k->service, TRAIT_NEEDS_TRIES)) return true;
+    return !r->target->transparent; /* for `recovers` */
 }
 
 void collect_service(const struct runner *r, struct facts *f) {

@@ -35,7 +35,8 @@ struct service_facts {
     size_t requests_count;
     struct request *last_calls; /* likewise; each has one try */
     size_t last_calls_count;
-    struct request_try *tries; /* by request, then by time; a request without any had one try, at its first node */
+    /* By request, then by time; only with TRAIT_NEEDS_TRIES. A request without any had one try, at its first node. */
+    struct request_try *tries;
     size_t tries_count;
     /* Sorted by from_ns; those of one node do not overlap. Outside of them, a node was not seen. */
     struct role_span *roles;

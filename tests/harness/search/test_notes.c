@@ -1,7 +1,12 @@
 /* Each row of base/notes.def gets from a run to each output of many runs. notes.sh shows that the commands use this
  * path. */
 /* Tier: check */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
 #include <unistd.h>
+
+#include <cmocka.h>
 
 #include "harness/search/internal.h"
 #include "harness/search/note_counts.h"
