@@ -116,7 +116,6 @@ static void draw_fallbacks(const struct drawn_facts *d, struct nemesis_facts *n)
     while (n->log.fallbacks_count < 2 && one_in(d->r, 4))
         n->log.fallbacks[n->log.fallbacks_count++] = (struct fallback){
             "a guess", drawn_nodes(d, 2), (uint8_t)prng_below(d->r, FALLBACK_ELECTION + 1), drawn_nodes(d, 2)};
-    n->log.is_built_in = one_in(d->r, 2);
     n->never_led = one_in(d->r, 2) ? first_nodes(NODES_MAX) : drawn_nodes(d, 2);
     n->reporting_roles = drawn_nodes(d, 4);
     n->leaderless = one_in(d->r, 4);
@@ -257,7 +256,7 @@ static bool nemesis_did_its_part(const struct facts *f, uint32_t nemesis) {
 
 static bool missed_leader(const struct facts *f, const struct fallback *x) {
     uint32_t size = 0;
-    bool is_required = !f->nemeses.log.is_built_in && !f->nemeses.drawn && !f->nemeses.optional;
+    bool is_required = false;
     EACH_PLACE(node, x->among) {
         if (!in_mask(f->nemeses.never_led, node)) return false;
         is_required |= in_mask(f->nemeses.reporting_roles, node);
