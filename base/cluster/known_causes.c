@@ -61,6 +61,8 @@ uint64_t known_causes_matching(const struct known_causes *known, const char *id,
         const struct known_cause *k = &known->items[i];
         if (!k->text || (k->nodes && k->nodes != location)) continue;
         bool has_id = cause_is_named_in(id, k->text) && entry_matches(k->text, id);
+        has_id |=
+            *id && strncmp(k->text, id, strlen(id)) == 0 && strncmp(k->text + strlen(id), " (", 2) == 0; /* a label */
         if (has_id || entry_matches(k->text, cause_wording(id).text) || entry_matches(k->text, name))
             mask |= UINT64_C(1) << i;
     }

@@ -187,14 +187,12 @@ static void print_main_checks(const struct cli *c, const struct run_result *r) {
     print_explanations(c, r->checks, r->checks_count, true);
 }
 
-/* If a violation has stopped the run, the unknown checks only say that it was too short. */
 static void print_run_checks(const struct cli *c, const struct run_result *r) {
     struct run_result shown = *r;
     shown.checks = xcalloc(r->checks_count + 1, sizeof *r->checks);
     shown.checks_count = 0;
     for (const struct check_result *k = r->checks; k < r->checks + r->checks_count; k++)
-        if (c->verbose || !r->stopped_at_violation || k->verdict != VERDICT_UNKNOWN)
-            shown.checks[shown.checks_count++] = *k;
+        if (c->verbose || !run_has_skipped(r, k)) shown.checks[shown.checks_count++] = *k;
 
     size_t skipped = r->checks_count - shown.checks_count;
     if (skipped)

@@ -27,6 +27,10 @@ static void describe_seeds(const json_t *seeds, struct buffer *out) {
                       json_text_at(seed, "replay"));
         if (report) buffer_printf(out, "  %s\n", report);
         if (from_folder) buffer_printf(out, "  %s\n", from_folder);
+        const json_t *causes = json_object_get(seed, "cause_ids");
+        for (size_t k = 0; k < json_array_size(causes); k++)
+            buffer_printf(out, "  %s %s\n", k ? "and" : "failed by",
+                          cause_label(json_string_value(json_array_get(causes, k))).text);
     }
 }
 
@@ -36,14 +40,19 @@ static void describe_problems(const json_t *more, struct buffer *out) {
     buffer_printf(out, "%s", json_text_at(more, "problem"));
 }
 
-static json_t *first_of_each_check(const json_t *failures) {
+static bool have_same(const json_t *a, const json_t *b, const char *key) {
+    return json_equal(json_object_get(a, key), json_object_get(b, key));
+}
+
+static json_t *first_of_each_kind(const json_t *failures) {
     json_t *failure, *firsts = json_array();
     size_t i;
     json_array_foreach(failures, i, failure) {
-        const char *check = json_text_at(failure, "check");
         size_t first = 0;
-        while (strcmp(json_text_at(json_array_get(failures, first), "check"), check) != 0) first++;
-        if (first == i || !*check) json_array_append(firsts, failure);
+        while (!have_same(json_array_get(failures, first), failure, "check") ||
+               !have_same(json_array_get(failures, first), failure, "cause_ids"))
+            first++;
+        if (first == i || !*json_text_at(failure, "check")) json_array_append(firsts, failure);
     }
     return firsts;
 }
@@ -51,7 +60,7 @@ static json_t *first_of_each_check(const json_t *failures) {
 static struct buffer describe_test(const json_t *test, bool with_repeats) {
     struct buffer out = {0};
     json_t *failures = json_object_get(test, "failures");
-    failures = with_repeats ? json_incref(failures) : first_of_each_check(failures);
+    failures = with_repeats ? json_incref(failures) : first_of_each_kind(failures);
     json_int_t all = json_integer_at(json_object_get(test, UNPRINTED), "not_passed");
     size_t others = (size_t)all - json_array_size(failures);
     describe_seeds(failures, &out);

@@ -136,6 +136,7 @@ static void note_course(const struct runner *r, struct run_result *out) {
 /* A check's clause may not be clear by itself, so it gets the check's name. */
 static void note_checks(struct run_result *out) {
     for (const struct check_result *c = out->checks; c < out->checks + out->checks_count; c++) {
+        if (run_has_skipped(out, c)) continue;
         for (size_t i = 0; i < c->notes.count; i++) {
             struct note note = c->notes.items[i];
             bool is_clear = !note.is_in_check || strcmp(note.text, note_rows[note.kind].text) == 0;

@@ -8,7 +8,6 @@
 #include "harness/run/command.h"
 #include "harness/run/judge/judge.h"
 #include "harness/run/judge/results.h"
-#include "nemesis/process/crash.h"
 
 static void watch_run(struct runner *r) {
     early_checks_step(r);
@@ -110,7 +109,7 @@ static bool has_new_start_crash(const struct runner *r) {
     name_failed_start(r, &named);
     bool has_crashed = false;
     for (size_t i = 0; i < r->seen.exits_count; i++)
-        has_crashed |= r->seen.exits[i].place.headline || signal_is_crash(r->seen.exits[i].signal);
+        has_crashed |= exit_may_be_bug(&r->seen.exits[i], r->world->real_time || r->target->services.count);
     return has_crashed && !named.known.entries;
 }
 

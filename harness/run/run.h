@@ -120,13 +120,13 @@ struct run_result {
     bool is_regression;      /* the scenario is a regression test */
     bool only_speed;         /* the run is not valid, but only by limits on speed or for too few operations */
     struct revealed_needs revealed;
-    uint32_t asked_needs;      /* the capabilities that the nemeses declared or asked for */
-    uint64_t refused_needs;    /* if a refusal ended the run without a result: the capabilities that it needed */
-    bool only_untested;        /* the run is unknown, but only because its operations or faults tested too little */
-    bool failed_start;         /* the nodes or the test commands did not come up, and their logs tell why */
-    bool stopped_at_violation; /* so its unknown checks say nothing */
-    bool is_over_budget;       /* `early_stop` has cut the run, because it took too many events */
-    bool is_idle;              /* nothing exercised the application, although its target does not say `tests = false` */
+    uint32_t asked_needs;   /* the capabilities that the nemeses declared or asked for */
+    uint64_t refused_needs; /* if a refusal ended the run without a result: the capabilities that it needed */
+    bool only_untested;     /* the run is unknown, but only because its operations or faults tested too little */
+    bool failed_start;      /* the nodes or the test commands did not come up, and their logs tell why */
+    bool stopped_at_violation;
+    bool is_over_budget;  /* `early_stop` has cut the run, because it took too many events */
+    bool is_idle;         /* nothing exercised the application, although its target does not say `tests = false` */
     uint64_t failover_ns; /* within which the target promises to do without any one node, if only by its shape; or 0 */
     struct known_result known;
     struct check_result *checks;
@@ -209,6 +209,11 @@ const char *run_steps_note(const struct run_options *o); /* describes that trial
 
 json_t *note_json(enum note_kind kind, const char *text); /* id, weight and text */
 json_t *notes_json(const struct notes *n);                /* an array of those */
+/* Whether the check is unknown only because a violation has stopped the run. */
+static inline bool run_has_skipped(const struct run_result *r, const struct check_result *c) {
+    bool needed_time = c->not_exercised || check_has(c, TRAIT_LOAD | TRAIT_HAS_WAIT);
+    return r->stopped_at_violation && c->verdict == VERDICT_UNKNOWN && needed_time;
+}
 void run_result_free(struct run_result *r);
 double run_per_operation(const struct run_result *r, uint64_t count); /* 0 if there was no operation */
 void run_result_json(const struct run_result *r, const struct run_options *o, struct buffer *out); /* run --json */

@@ -4,6 +4,7 @@
 #include <fnmatch.h>
 
 #include "harness/worlds/world.h"
+#include "nemesis/process/crash.h"
 
 void world_note_disk(struct world *w, uint8_t node, const struct disk_counters *now, uint64_t time_ns) {
     struct disk_effects *all = &w->activity.disks;
@@ -50,6 +51,11 @@ enum failure_subject subject_of_message(struct bytes message) {
         if (fnmatch(rows[i].glob, text, FNM_CASEFOLD) == 0) subject = rows[i].subject;
     free(text);
     return subject;
+}
+
+bool exit_may_be_bug(const struct node_exit *x, bool has_other_reasons) {
+    bool has_error_status = x->status && x->status < 126; /* a shell exits with 126 or 127 if it cannot run a program */
+    return x->place.headline || signal_is_crash(x->signal) || (has_error_status && !has_other_reasons);
 }
 
 enum failure_subject subject_of_exit(const struct node_exit *x) {

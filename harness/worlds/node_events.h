@@ -91,5 +91,9 @@ struct disk_effects {
 struct world;
 void world_note_disk(struct world *w, uint8_t node, const struct disk_counters *now, uint64_t time_ns);
 
+/* Whether an exit during the start is worth trying other seeds. A plain error status is, unless it has other likely
+ * reasons, such as a port in use or a missing service. */
+bool exit_may_be_bug(const struct node_exit *x, bool has_other_reasons);
+
 enum failure_subject subject_of_message(struct bytes message);
 enum failure_subject subject_of_exit(const struct node_exit *x); /* from its signal, status and last line */

@@ -156,9 +156,9 @@ void name_exit(const struct facts *f, const struct node_exit *x, enum cause_kind
     name_log_line(out, kind, line);
 }
 
-/* A plain exit has no headline. A panic is both a logged failure and an exit, and gets one note. */
-static void note_excused(const struct failure_place *place, struct check_result *out) {
-    if (place->headline)
+/* A plain exit and a lost connection have no headline. A panic is a logged failure and an exit, and gets one note. */
+static void note_excused(const struct failure_place *place, bool is_declared, struct check_result *out) {
+    if (place->headline || (is_declared && place->cause))
         notes_printf(&out->notes, NOTE_EXCUSED_CRASH, "this crash was excused, but may be a bug: %s", place->cause);
 }
 
@@ -212,7 +212,7 @@ struct check_result exits_check(const struct facts *f) {
     result_decide(&out, count_measurement(unexcused, 0, "exits without an excuse"), JUDGED(count, "exits"));
     assert(out.verdict == exit_verdict(f, worst)); /* so the result names an exit that decides */
     for (const struct node_exit *x = f->exits.exits; x < f->exits.exits + f->exits.exits_count; x++)
-        if (exit_excuse(f, x)) note_excused(&x->place, &out);
+        if (exit_excuse(f, x)) note_excused(&x->place, false, &out);
     if (out.verdict == VERDICT_VALID) append_exits(f, &out);
     out.weakened = true; /* if it is valid, it has excused an exit that is not routine */
     detail_append(&out, "; %s at %.1f s: %s", node_name(worst->node).text, ns_to_seconds(worst->time_ns),
@@ -306,7 +306,8 @@ struct check_result logs_check(const struct facts *f) {
     struct check_result out = judge_failures(f, "logs", LOG_LINE_KINDS, FAILURE_WRONG_PATTERN);
     for (size_t i = 0; out.name && i < f->exits.failures_count; i++) {
         const struct node_failure *x = &f->exits.failures[i];
-        if (LOG_LINE_KINDS >> x->kind & 1 && failure_excuse(f, x)) note_excused(&x->place, &out);
+        if (LOG_LINE_KINDS >> x->kind & 1 && failure_excuse(f, x))
+            note_excused(&x->place, x->kind == FAILURE_LINE, &out);
     }
     if (out.verdict != VERDICT_INVALID) return out;
     struct buffer text = {0};

@@ -295,7 +295,7 @@ static void name_fallbacks(struct judgement *j) {
         if (x->kind == FALLBACK_NO_LEADER && n->leaderless) continue;
         if (x->kind == FALLBACK_ELECTION && !never_knew_leader(n, x)) continue;
         const char *colon = x->nodes ? ": " : "";
-        if (never_saw_leader(n, x))
+        if (never_saw_leader(n, x) || (x->kind == FALLBACK_NO_LEADER && !n->drawn))
             result_note(&j->out, NOTE_GUESSED_ROLE, "%s%s%s", node_names_of(x->nodes).text, colon, x->text);
         else
             result_caveat(&j->out, "%s%s%s", node_names_of(x->nodes).text, colon, x->text);

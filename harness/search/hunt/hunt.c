@@ -120,8 +120,8 @@ static void announce(void *ctx, const struct pool_report *r) {
  *| `(known: NAME)`.
  *|
  *| In the hunt's JSON, `known` lists the causes that matched each known bug, and `seeds_known` counts the seeds with
- *| only known failures. With `--junit`, each known bug that occurred appears as a skipped test case named
- *| `known: NAME`.
+ *| only known failures. With `harrow merge --junit`, each known bug that occurred appears as a skipped test case
+ *| named `known: NAME`.
  *|
  *| A known bug can still hide others:
  *|

@@ -99,6 +99,7 @@ static void test_free(struct test *t) {
         free(t->results[n].check);
         free(t->results[n].why);
         free(t->results[n].run);
+        json_decref(t->results[n].causes);
     }
     scenario_source_free(&t->source);
     baseline_free_test(t);
@@ -497,6 +498,13 @@ static const char *lacking_need(const struct test *t) {
     return t->optional && skips_all_faults(t, t->asked_needs) ? SKIPPED_FAULTS : t->lacks;
 }
 
+static json_t *causes_of(const struct pool_report *r) {
+    json_t *causes = json_array();
+    struct pool_report v;
+    for (size_t i = 0; report_violation(r, i, &v); i++) json_array_append_new(causes, json_text(v.cause));
+    return causes;
+}
+
 static void on_report(void *ctx, const struct pool_report *r) {
     struct suite *s = ctx;
     struct test *t = s->tests[r->index >> 32];
@@ -510,6 +518,7 @@ static void on_report(void *ctx, const struct pool_report *r) {
             ? (struct seed_result){outcome, r->wall_seconds, .run = *r->run ? xstrdup(r->run) : NULL}
             : (struct seed_result){outcome,         r->wall_seconds, xstrdup(r->check),
                                    xstrdup(r->why), xstrdup(r->run), .broke_invariant = *r->invariant};
+    if (outcome == OUTCOME_INVALID) t->results[(uint32_t)r->index].causes = causes_of(r);
     memcpy(t->results[(uint32_t)r->index].figures, r->figures, sizeof r->figures);
     if (!t->done++ || r->ops_ok < t->ops_ok_min) t->ops_ok_min = r->ops_ok;
     findings_collect(&t->findings, r, t->options.seed + (uint32_t)r->index);

@@ -31,6 +31,7 @@ struct seed_result {
     char *check, *why, *run;     /* the first two are NULL for a valid run, and so is the third unless it was stored */
     double figures[KEY_FIGURES]; /* of a valid run, if it was measured */
     bool broke_invariant;
+    json_t *causes; /* of an invalid run: the ids, with the deciding one first */
 };
 
 struct test_progress { /* the counters of a test, in memory that is shared with the workers */

@@ -14,6 +14,7 @@
  * That of the suite has `runs` (their number), `remarks` and `problem`. */
 #include "harness/search/suite/suite.h"
 
+#include "harness/run/result/verdict.h"
 #include "reports/reports.h"
 
 #define UNKNOWN_SHOWN_MAX 3u
@@ -126,6 +127,8 @@ static json_t *failure_json(const struct suite *s, const struct test *t, uint64_
                           json_text(r->check), "why", result_text(r->why), "replay",
                           replay_command_json(&t->options, t->options.seed + n), "report", result_text(report),
                           "replay_folder", folder_command(t, report));
+    json_add_cause(o, json_string_value(json_array_get(r->causes, 0)));
+    json_object_set_new(o, "cause_ids", r->causes ? json_incref(r->causes) : json_array());
     free(report);
     return o;
 }
@@ -328,7 +331,7 @@ static void add_notes(const struct suite *s, json_t *root) {
  *|   seeds that had its cause, and `other_causes` has the `id`, `title`, `count` and lowest `seed` of each other one.
  *| - `notes`: those of this test alone.
  *| - `failures`: each has `replay`, the command that runs its seed again, and `replay_folder`, the command that replays
- *|   the run directory.
+ *|   the run directory. An invalid seed has the `cause_id` and `cause_title` that decided it, and all in `cause_ids`.
  *| @option verdict string -- `valid`, `invalid` or `unknown`
  *| @option scenarios object[] -- the result of each test
  *| @option left_out object[] = absent -- each `scenario` that did not run because its `target` lacks what it `needs`;

@@ -135,7 +135,7 @@ struct node {
     struct program_state program[PROGRAMS_MAX];
     bool completed;            /* it was a job, and has done its work; it counts as up, and never starts again */
     bool failed_to_start;      /* a program ended before the run began, and will not be restarted */
-    bool has_crashed;          /* its last exit had a report or a stack */
+    bool has_crashed;          /* at its last exit; see exit_may_be_bug */
     bool exited_with_0;        /* at the last exit */
     uint64_t stalls_when_down; /* disk_counters.syncs_stalled when it last went down, which ended those calls */
     uint64_t names_due_ns;     /* when its names follow its latest move, on the host's clock */

@@ -384,7 +384,7 @@ void node_on_exit(void *cluster, uint8_t node, uint8_t program, int status) {
     if (report.status.up) p->restarts = 0;
     ordered &= x.subject != SUBJECT_RUNTIME;
     char *summary = describe_exit(c, node, program, status, ordered, x.place.headline);
-    n->has_crashed = c->inside && (x.place.headline || signal_is_crash(x.signal));
+    n->has_crashed = c->inside && exit_may_be_bug(&x, c->host->real_time || c->target->services.count);
     n->exited_with_0 = status == 0 && !x.phase.unhealthy;
     if (n->restoring && WIFEXITED(status) && WEXITSTATUS(status) == SHELL_NOT_FOUND)
         machine_fail(&c->machine, "this machine lacks a program that %s needs: %s", node_name(node).text, n->ended);
@@ -480,9 +480,10 @@ static struct error describe_wait(struct cluster *c, uint8_t node, uint64_t wait
     else if (c->node[node].ended[0])
         error_set(&why, "it %s", c->node[node].ended);
     for (size_t size = strlen(why.text); size && strchr(" \r\n", why.text[size - 1]);) why.text[--size] = 0;
-    error_set(&text, "after %.0f %s%s%.500s; see its log: %s", (double)waited_ns / 1e9,
+    bool is_kept = c->host->real_time || c->config.output.folder;
+    error_set(&text, "after %.0f %s%s%.500s; %s%s", (double)waited_ns / 1e9,
               c->host->real_time ? "s" : "simulated seconds", *why.text ? ": " : "", why.text,
-              c->host->node[node].log[0].path);
+              is_kept ? "see its log: " : "`harrow run` keeps its log", is_kept ? c->host->node[node].log[0].path : "");
     crashes_name_failures(c, UINT64_MAX);
     struct error first = inside_first_error(c);
     if (*first.text) string_append(text.text, sizeof text.text, "; the first error of any node was on %s", first.text);

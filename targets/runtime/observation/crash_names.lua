@@ -288,10 +288,11 @@ local function describe(report, stack)
     report.is_runtime_error or stack.asserts or reports_runtime_error(report.message)
 end
 
+local IN_HANDLER = "^Exception occurred during processing of request"
 -- The first lines of the reports of event loops, as in log_patterns.c. Some lines of context precede the exception.
 local swallowed = { "Exception in callback ", "Task exception was never retrieved", "in client_connected_cb",
   "Fatal error: protocol%.", "reached at the tail of the pipeline", "A task raised an exception",
-  "UnhandledPromiseRejectionWarning" }
+  "UnhandledPromiseRejectionWarning", IN_HANDLER }
 local CONTEXT_LINES_MAX = 40 -- in its debug mode, asyncio prints where the task was created
 
 -- A server may let the thread or task of a connection end in this way, and harrow breaks connections in every run. If
@@ -323,7 +324,10 @@ local function name_failure(text)
     report.is_runtime_error = quotes_runtime_error(lines[1])
   end
   local cause, headline, stack, is_runtime_error = describe(report)
-  return cause, headline, stack, is_runtime_error, is_lost_connection(lines[1], report)
+  local is_lost = is_lost_connection(lines[1], report)
+  -- A handler of socketserver may raise anything for a request that a fault has cut short.
+  local is_tolerated = lines[1]:find(IN_HANDLER) and report.what ~= "AssertionError"
+  return cause, is_lost and "" or headline, stack, is_runtime_error, is_lost or is_tolerated
 end
 
 local function last_report(lines, first, read)

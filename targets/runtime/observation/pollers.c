@@ -120,14 +120,14 @@ static int call_transfer(lua_State *L) {
     return 0;
 }
 
-/* Prints a bug in status() or leader() once; otherwise it would show only as faults that find no leader. Errors while a
+/* Reports a bug in status() or leader() once; otherwise it would show only as faults that find no leader. Errors while a
  * node starts or dies are expected, so the bug must persist. */
 static void report_target_file_bug(struct poller *po, const struct third_party_node_state *answer) {
     struct third_party_pool *p = po->pool;
     bool polls_leader = po->node == p->cluster.size;
     po->mistakes = po->state.mistake && (polls_leader || answer->ready) ? po->mistakes + 1 : 0;
     if (po->mistakes != ERRORS_BEFORE_REPORT || atomic_exchange(&p->reported, true)) return;
-    fprintf(stderr, "%s: %s\n", p->target->name, answer->error.text);
+    target_warn(po->state.L, "", answer->error.text);
 }
 
 static void cancel_call(struct poller *po) {

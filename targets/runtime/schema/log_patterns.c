@@ -19,6 +19,8 @@ static const char *const default_failures[] = {
     "%D:%d+:%d+: runtime error:",              /* UndefinedBehaviorSanitizer */
 
     /* An event loop logs an exception and goes on, but the work that it has ended stays undone. */
+    "^Exception occurred during processing of request from",       /* Python's socketserver */
+    "http: panic serving .*: runtime error: ",                     /* Go's net/http */
     "Exception in callback ",                                      /* asyncio and Tornado */
     "Task exception was never retrieved",                          /* asyncio */
     "Unhandled exception in client_connected_cb",                  /* its stream servers */
@@ -94,6 +96,8 @@ static void read_defaults(const struct schema_reader *r, void *all) {
  *| - Anywhere in a line: reports of Go's race detector and of sanitizers, and exceptions that an event loop logs and
  *|   swallows. These are the exceptions of asyncio's callbacks, tasks and protocols, of Netty's handlers and tasks,
  *|   and rejected promises in Node.js.
+ *| - In the handler of a request: a failed assertion in Python's `socketserver` or `http.server`, and a runtime error
+ *|   in Go's `net/http`. Other exceptions of such a Python handler only get a note.
  *|
  *| An exception in a thread or task is no failure if it only reports a lost connection, such as
  *| `ConnectionResetError`.

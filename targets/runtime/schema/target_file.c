@@ -659,8 +659,18 @@ static void check_known_causes(const struct schema_reader *r, const struct known
     }
 }
 
+static void check_unit(const struct schema_reader *r, const char *field, uint64_t time_ns) {
+    if (time_ns < 1000 * NS_PER_S) return;
+    struct error text;
+    error_set(&text, "%s is %g seconds, which few runs can exceed; write %g if you meant milliseconds", field,
+              ns_to_seconds(time_ns), ns_to_seconds(time_ns) / 1000);
+    r->report(r, field, text.text, false);
+}
+
 void target_fields_read(const struct schema_reader *r, struct third_party_target *t) {
     schema_read(r, target_fields, t);
+    check_unit(r, "failover", t->failover_ns);
+    check_unit(r, "recovery", t->recovery_ns);
     list_defined_fields(r, t);
     if (third_party_has(t, "leader") && third_party_has(t, "leaders"))
         schema_fail(r, "leaders", "a target has either 'leader' or 'leaders', not both");

@@ -35,6 +35,7 @@ node "[ \$((\$(od -An -N1 -tu1 /dev/urandom) % 4)) != 0 ] || { $(panic 'two lead
 run test s.lua --target ./store.lua --seeds 1..12 --json
 expect_same "a crash in some starts fails a suite" "$status $(json '.scenarios[0] | "\(.valid > 0) \(.broken)"')" \
     '1 true 0'
+expect_says "which names the cause" "$(json '.scenarios[0].failures[0].cause_id')" '^exits/crash: .*two leaders'
 seed=$(json '.scenarios[0].failures[0].seed')
 run run s.lua --target ./store.lua --seed "$seed"
 expect_said "and its run" 1 '^why +exits: .*two leaders' '^the run stopped at the violation'
@@ -46,7 +47,21 @@ sed 's/doc =/known = { old = "start: a node crashed: panic two leaders" }, doc =
 run hunt s.lua --target ./known.lua --seeds 1..12 --json
 expect "a known one does not" [ "$(json '.seeds_failed == 0 and .known.old.count > 0')" = true ]
 
+sed 's|doc =|known = { copied = "exits/crash: panic two leaders (Crash)" }, doc =|' store.lua >copied.lua
+run hunt s.lua --target ./copied.lua --seeds 1..12 --json
+expect "nor one that has its title" [ "$(json '.seeds_failed == 0 and .known.copied.count > 0')" = true ]
+
+node "[ \$((\$(od -An -N1 -tu1 /dev/urandom) % 4)) != 0 ] || exit 1"
+run test s.lua --target ./store.lua --seeds 1..12
+expect_said "an exit in some starts fails a suite, too" 1 'failed by exits/crash'
+
 node "$(panic 'no such option')"
 run run s.lua --target ./store.lua --seed 1
 expect_said "a crash in each start is an error of the set-up" 254 'the cluster did not start: .*no such option'
+
+node ''
+sed 's/doc =/failover = 3000, status = function() return stat() end, doc =/' store.lua >mistakes.lua
+run test s.lua --target ./mistakes.lua --seeds 1 --set time=9 --junit mistakes.xml
+expect_says "JUnit has a limit in the wrong unit" "$(<mistakes.xml)" 'failover is 3000 seconds'
+expect_says "and an error of status" "$(<mistakes.xml)" 'undeclared global .*stat'
 finish

@@ -57,6 +57,7 @@ END
 task='ERROR:asyncio:Task exception was never retrieved\nfuture: <Task finished name=Task-2>\n'
 netty='WARN An exceptionCaught() event was fired, and it reached at the tail of the pipeline.\n'
 frames='\n\tat java.base/java.util.List.get(List.java:9)\n\tat org.example.Log.entry(Log.java:7)'
+handler="Exception occurred during processing of request from ('10.0.0.2', 4)\n"
 rejected='(node:7) UnhandledPromiseRejectionWarning: '
 while IFS='|' read -r expected report; do
     printf '%b\n' "$report" >report.txt
@@ -72,6 +73,9 @@ valid|$task${python}OSError: [Errno 113] Connect call failed ('10.0.0.2', 80)
 invalid .*Log.java:7 in entry: java.lang.IllegalStateException|${netty}java.lang.IllegalStateException: gap$frames
 valid|${netty}java.io.IOException: Connection reset by peer$frames
 invalid .*a.js:3 in vote: TypeError|${rejected}TypeError: x is undefined\n    at vote (/srv/a.js:3:9)
+invalid .*a.py:1 in f: AssertionError|$handler${python}AssertionError: bad index
+valid|$handler${python}ValueError: no number
+invalid .*index out of range|2027/01/01 http: panic serving 10.0.0.2:4: runtime error: index out of range [1]
 valid|${rejected}Error: read ECONNRESET\n    at TCP.onStreamRead (node:internal/stream_base_commons:217:20)
 END
 
