@@ -15,7 +15,7 @@ local function add_names(text, pattern)
   for name in text:gmatch(pattern) do scenario[#scenario + 1] = name end
 end
 for exports in text_of("harness/script/globals.lua"):gmatch('%.lua",%s*(%b{})') do add_names(exports, '"([%w_]+)"') end
-add_names(text_of("harness/script/loader/read_checks.c"), '%] = {"([%w_]+)"')
+add_names(text_of("base/builtin_checks.def"), "\nSERVICE_CHECK%([%u_]+, ([%l_]+)")
 
 local target = { "answered_by", "base64", "fail", "http", "info", "json", "ok", "process", "redis", "retry",
   "sometimes", "tcp", "with_update", os = { fields = { "find", "sleep", "version" } } }

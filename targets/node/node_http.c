@@ -56,6 +56,9 @@ static int on_end(parser *p) {
 int http_request_parse(const char *text, size_t size, struct http_request *out, struct error *e) {
     static const parser_callbacks callbacks = {
         .on_url = on_target, .on_header_field = on_header, .on_body = on_body, .on_message_complete = on_end};
+    /* An answer in the middle of the head would close the connection while the client still sends, and be lost. */
+    if (size < HTTP_REQUEST_BYTES_MAX && !memmem(text, size, "\r\n\r\n", 4) && !memchr(text, 0, size)) return 0;
+
     parser p;
     PARSER_START(&p, &callbacks);
     p.data = memset(out, 0, sizeof *out);

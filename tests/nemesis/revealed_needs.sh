@@ -45,10 +45,14 @@ try '' 'local all = {} for name, list in pairs(c:members()) do all[name] = list 
 expect_status "pairs sees all lists of the members" 0
 try '' 'c:during(partition.isolate(4), 0.1)'
 expect_said "without a change, that number is wrong" 254 's.lua:2: there is no node 4; .* 1 to 3; .*spares'
+statuses=''
 for seed in 1 2 3 4; do
     try '' 'c:during(partition.isolate { 1, 4 }, 0.1) if chance(0.5) then c:add() end' --seed $seed
-    expect_same "seed $seed may name the slot, whether or not it adds a node" "0 4" "$status $(json .spares)"
+    statuses+=" $status"
 done
+expect_same "a seed may name the slot only if it adds a node" "$statuses" ' 254 0 254 254'
+try 'spares = 1,' 'c:during(partition.isolate { 1, 4 }, 0.1) if chance(0.5) then c:add() end'
+expect_status "or if the scenario declares it" 0
 echo 'local unused = churn {}
 return { time = 2, min_ops = 1, workload = register {},
   nemesis = timeline { { "kill", at = 1 } } }' >s.lua

@@ -23,7 +23,8 @@ all_checks() {
     "$harrow" models --json | jq -r '.[].name'
     matches "$makes_result"'"([^"]+)"' "${sources[@]}"
     matches '(?:judge_failures|run_add_unknown|result_start)\(\s*\w+,\s*"([^"]+)"' "${sources[@]}"
-    matches '(?:out->name = xstrdup\(|\[SERVICE_\w+\] = \{|, CHECK_\w+, )"([^"]+)"' "${sources[@]}"
+    matches '(?:out->name = xstrdup\(|, CHECK_\w+, )"([^"]+)"' "${sources[@]}"
+    matches '\nSERVICE_CHECK\(\w+, (\w+)' "$tree/base/builtin_checks.def"
     matches 'const char name\[\] = "([^"]+)"' "$tree"/harness/run/judge/*.c
     matches '(?<![\w."])check(?:\(\s*| )"([^"]+)"' "${scripts[@]}" | tr ' ' _
     printf '%s\n' lua-function lua-model # a scenario gives these their names

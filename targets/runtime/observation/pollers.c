@@ -120,8 +120,8 @@ static int call_transfer(lua_State *L) {
     return 0;
 }
 
-/* Reports a bug in status() or leader() once; otherwise it would show only as faults that find no leader. Errors while a
- * node starts or dies are expected, so the bug must persist. */
+/* Reports a bug in status() or leader() once; otherwise it would show only as faults that find no leader. Errors while
+ * a node starts or dies are expected, so the bug must persist. */
 static void report_target_file_bug(struct poller *po, const struct third_party_node_state *answer) {
     struct third_party_pool *p = po->pool;
     bool polls_leader = po->node == p->cluster.size;

@@ -113,7 +113,7 @@ sweep calm --targets chain,raft --seeds 1..4 --time 6 --set min_ops=1 --set read
 expect "it names the winner, and the figure of each target" says "$(unwrapped)" \
     'raft has the lowest .* with every latency\. .*=0.02, it is [0-9.]+ ms for raft and [0-9.]+ ms for chain'
 sweep leader-isolation --targets raft --seeds 1..3 --set extra_reads=false --sweep pinned=false,true --out new/folder
-expect "a warning names the values that it is about" says "$out" '^note +with pinned=false: no client'
+expect "a warning names the values that it is about" says "${out//$'\n'/ }" 'no client .*runs of raft at pinned=false;'
 expect "--out creates its parents" [ -s new/folder/compare.html ]
 "$harrow" compare calm --targets raft,paxos --seeds 1..700 -j 1 --out stopped >out.txt 2>&1 &
 await pgrep -P $! >/dev/null

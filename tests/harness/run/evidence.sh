@@ -148,7 +148,7 @@ ids ./only-n19 20 "$(once 'process.pause(1)' 0.1)"
 expect_says "probes reach all nodes of a large cluster" "$out" 'recovers +valid .*some node serves'
 echo 'return { time = 10, workload = register {}, nemesis = { function(c) sleep(2) c:during(disk.wipe(1), 0) end,
   function(c) sleep(8) c:kill(2) end } }' >stopped.lua
-run run stopped.lua --seed 1 --no-report
+run run stopped.lua --seed 1 --no-report --verbose
 expect_said "a run that a broken invariant ends gets no advice to run longer" 1 'faults .*the run was stopped early'
 ids ./ids 1 'nemesis = function(c) sleep(0.5) c:during(process.pause(1), 0.1) sleep(0.5) c:kill(1) end'
 expect_said "one tested fault suffices, and the other is named" 0 'faults +valid .*left out: 1 fault \([a-z]+ at 1.1 s'

@@ -5,8 +5,8 @@ import statistics
 from comparison import (BANDS, Comparison, cards, check_bars, check_cells, check_fault_charts, check_metrics, key_of,
                         labelled, read_json, shows_parts, sign)
 from history import MS, harrow
-from reading import (NAME, PLACEHOLDERS, VALUE, Reader, constant, constants, gravest, marks_in, shows, split, terminal,
-                     undrawn)
+from reading import (NAME, PLACEHOLDERS, VALUE, Reader, constant, constants, gravest, is_note, marks_in, shows, split,
+                     terminal, undrawn)
 
 WRITES, READS = ("latency_p50", "write", None), ("latency_p50", "read", None)
 TOPICS = {
@@ -159,7 +159,7 @@ ABOUT_RUNS = {
         (run["seed"], run["verdict"], run["why"]) == (int(seed), verdict, why) for run in c.reported[name]),
     "([aA])nd <n> more(?: runs?)?": lambda c, a, count:
         len(not_valid(c)) == int(count) + (10 if a == "a" else 50),
-    r"note (?!the plots)(?:with \S+: )?(.*)": lambda c, warning: warning in c.json.get("warnings", []),
+    r"note (?!the plots)(.*)": lambda c, note: is_note(note, c.json),
     "This rate needs more clients than a run can have, so lower it": undrawn,
     "Interrupted after <n> of <n> runs?|The metrics are incomplete|interrupted; no page was written": undrawn,
     **constants("A drawn scenario", "each command writes the report of one run", "For the other runs, change --seed"),
@@ -272,7 +272,7 @@ def check(*arguments):
         if element in titles:
             card, title = titles[element]
             c.key, c.winners = labelled(title), [bar.children[0].text() for bar in card.all(".marked")]
-        if element.text() not in c.json.get("warnings", []):
+        if not is_note(element.text(), c.json):
             reader.read(c, element.text(".chip"))
     if c.has_faults and c.seeds >= 4 and not not_valid(c):
         headline = next(reader.page.all("h1")).text()

@@ -26,6 +26,12 @@ uses = collections.Counter()  # of each pattern
 falsified = collections.Counter()  # the number of changed sentences that were "rejected" and "accepted"
 
 
+def is_note(text, result):
+    """Whether the text is a note of the result, with its number of runs."""
+    return any(text == n["text"] if not n["runs"] else text.startswith(f"{n['text']} ({n['runs']} run")
+               for n in result.get("notes", []))
+
+
 def constant(*_):
     """The predicate of an explanation that says nothing about the runs."""
     return True

@@ -4,7 +4,7 @@ import re
 from compare_sentences import ABOUT_RUNS, CLAIMS, THRESHOLD, TOPICS, not_valid, standings
 from comparison import Comparison, check_cells, check_metrics, key_of, labelled, read_json, sign, with_clients
 from history import S, harrow
-from reading import Reader, constants, shows, split, terminal, undrawn
+from reading import Reader, constants, is_note, shows, split, terminal, undrawn
 
 METRICS = TOPICS | {
     "failover": "failover_median", "availability": "availability",
@@ -230,7 +230,7 @@ def check(*arguments):
     tables = next(reader.page.all("#figures"))
     titles = [title.text() for title in tables.all("h3")]
     for paragraph in paragraphs + [element.text(".chip") for element in reader.page.prose()]:
-        if re.sub(r"^with \S+: ", "", paragraph) not in titles + s.json.get("warnings", []):
+        if paragraph not in titles and not is_note(paragraph.removeprefix("note "), s.json):
             reader.read(s, paragraph)
     for title, table in zip(titles, tables.all("table")):
         for value, *cells in table.rows()[1:]:

@@ -8,7 +8,7 @@ import re
 from compare_sentences import CLAIMS, EVERYWHERE, THRESHOLD, medians
 from comparison import Comparison, check_cells, key_of, read_json
 from history import harrow
-from reading import NAME, Reader, constants, shows, split, terminal, undrawn
+from reading import NAME, Reader, constants, is_note, shows, split, terminal, undrawn
 
 ONLY_SHOWN = {"mostly reads, 3 nodes", "mostly reads, 7 nodes", "slow follower, p99", "slow leader, p99",
               "five regions, p99", "messages for a write at full load"}
@@ -87,7 +87,7 @@ def check():
         if label.lower() in study.evidence:
             study.turn_to(label.lower())
             reader.read(study, rest)
-        elif paragraph not in fixed:
+        elif paragraph not in fixed and not is_note(paragraph.removeprefix("note "), result):
             reader.read(study, paragraph)
 
     for paragraph in paragraphs + "".join(q["answer"] for q in result["questions"]).splitlines():
