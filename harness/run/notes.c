@@ -116,8 +116,7 @@ static void note_scenario(const struct runner *r, const struct attempt *a, struc
     notes_extend(&out->notes, script_notes(r->script));
     note_unasked_minority(r, out);
     note_idle_majority(r, out);
-    if (r->scenario->nemeses)
-        note_text(out, NOTE_CLUSTER_SIZE, poor_size(r->target, &r->declared.shape, out->nodes));
+    if (r->scenario->nemeses) note_text(out, NOTE_CLUSTER_SIZE, poor_size(r->target, &r->declared.shape, out->nodes));
 }
 
 static void note_course(const struct runner *r, struct run_result *out) {

@@ -116,7 +116,7 @@ check_runs() {
         [[ $words != *toy/* ]] || can "$check is $verdict" 'local|programs' || continue
         read -ra arguments <<<"$words"
         [[ $words == *planted/* || $words == *--seed* ]] || arguments+=(--seed 1)
-        run run "${arguments[@]}" --no-report
+        run run "${arguments[@]}" --no-report --verbose
         name=${check/lua-model/linearizable}
         expect "$check is $verdict: $words" says "$out" "^  ${name//_/[_ ]} +$verdict "
     done < <(rows_of_kind run)

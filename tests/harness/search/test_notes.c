@@ -17,7 +17,8 @@
 static json_t *result_of(const struct notes *n) {
     struct pool_report report = {0};
     json_t *all = NULL, *result = json_object();
-    worker_describe(&(struct run_result){.notes = *n, .why = (char[]){""}}, &report);
+    worker_describe(&(struct run_result){.notes = *n, .why = (char[]){""}, .checks = &(struct check_result){0}},
+                    &report);
     note_counts_add_run(&all, &report, 7);
     note_counts_add_run(&all, &report, 5);
     note_counts_report(all, result);

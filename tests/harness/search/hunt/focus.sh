@@ -31,7 +31,7 @@ fails_with calm 'slow answers' 's/latency = 0.005/latency = 0.1/' 'p90'
 fails_with transfers 'a transfer that has no effect' 's/cluster:transfer(successor)//' 'a transfer needs no election'
 fails_with changes 'a slow change' 's/latency = 0.005/latency = 0.6/' 'a change needs no election'
 fails_with changes 'a change that does not end' 's/timeout = 80/timeout = 8/' 'the leader gives up'
-fails_with walk 'a change that does not end' 's/change.keep_running = .*/change.timeout = 0.0001/' 'each change of a'
+fails_with walk 'a change that does not end' 's/change.keep_running = .*/change.timeout = 0.001/' 'each change of a'
 fails_with catch_up 'a node that stays behind' 's/by = 0.05/by = 0.24/' 'catches up under load'
 
 run draw --seed 47
