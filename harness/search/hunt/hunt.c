@@ -288,7 +288,7 @@ static void add_notes(struct hunt *h) {
     json_t **notes = &h->batch.notes;
     coverage_note_if_full(h->coverage, notes);
     if (tally_is_full(h->repeated)) note_counts_add(notes, NOTE_TOO_MANY_CAUSES, NULL);
-    if (h->batch.totals.done > h->failed + h->unknown && !h->faults) note_counts_add(notes, NOTE_NO_FAULTS, NULL);
+    if (!h->failed && h->batch.totals.done > h->unknown && !h->faults) note_counts_add(notes, NOTE_NO_FAULTS, NULL);
 
     size_t cut = json_array_size(h->cut_seeds);
     struct buffer text = {0};
