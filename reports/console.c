@@ -3,6 +3,8 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <sys/ioctl.h>
+#include <sys/param.h>
 #include <sys/random.h>
 #include <unistd.h>
 
@@ -10,6 +12,7 @@
 #include "reports/progress.h"
 
 enum { MARK_BYTES = 16, ESCAPED_BYTES_MAX = 8, CHUNK_BYTES = 8192 };
+#define COLUMNS_MIN 60u /* a narrower terminal breaks the lines itself */
 
 /* How much of a command for a CI server the line has shown so far. */
 enum position { AT_LINE_START, AFTER_FIRST_COLON, IN_TEXT, AFTER_HASH, AFTER_TWO_HASHES };
@@ -133,6 +136,12 @@ void console_open(bool prints_data) {
 bool console_is_terminal(const FILE *stream) {
     return (stream == filters[0].stream && isatty(STDOUT_FILENO)) ||
            (stream == filters[1].stream && isatty(STDERR_FILENO));
+}
+
+size_t console_columns(size_t otherwise) {
+    struct winsize window = {0};
+    if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &window) != 0 || !window.ws_col) return otherwise;
+    return MAX(window.ws_col, COLUMNS_MIN);
 }
 
 const char *console_control(const char *sequence) {

@@ -15,6 +15,8 @@
  * filtered only if it is a terminal. */
 void console_open(bool prints_data);
 bool console_is_terminal(const FILE *stream); /* instead of isatty(fileno(stream)) */
+/* Returns the width of the terminal on standard output, or `otherwise` if there is none. */
+size_t console_columns(size_t otherwise);
 
 /* Marks one of harrow's short control sequences, so that it passes the filter. The result is valid until the next
  * call. */

@@ -8,7 +8,10 @@
 
 #include "base/cluster/node_names.h"
 #include "base/embedded.h"
+#include "reports/console.h"
 #include "reports/internal.h"
+
+#define TEXT_COLUMNS 100u /* if the output is not a terminal */
 
 static void push_json(lua_State *L, json_t *value);
 
@@ -145,6 +148,8 @@ static int open_native(lua_State *L) {
     luaL_newlib(L, functions);
     push_text(L, HARROW_VERSION);
     lua_setfield(L, -2, "version");
+    lua_pushinteger(L, (lua_Integer)console_columns(TEXT_COLUMNS));
+    lua_setfield(L, -2, "columns");
     return 1;
 }
 

@@ -1,7 +1,8 @@
 -- Numbers, durations, lists and tables as plain text.
+local native = require "native"
 local list = require "reports.list"
 
-local COLUMNS = 100
+local COLUMNS = native.columns
 
 local text = {}
 
