@@ -111,10 +111,10 @@ end
 -- number of its `colour`. A point has x and y, and may have `low` and `high`, and be `hollow` or have a `ring`.
 -- `bands` and `markers` show these, and `scattered` leaves out the lines. Each of the `shades` has from, to, colour,
 -- opacity and label, and a `name` that is always visible. Each of the `limits` has y and a label. Each of the `cells`
--- of a heat map has from, to, low, high and opacity. With `legend`, the chart has its own.
+-- of a heat map has from, to, low, high and opacity. With `legend`, the chart has its own. It may have an `id`.
 function chart.lines(c)
   return html.figure {
-    class = c.x.label and "labelled",
+    id = c.id, class = c.x.label and "labelled",
     html.figcaption { c.title, c.note and html.small { " ", c.note } },
     c.legend and legend(c.series),
     html.div { class = list.pluck(c.shades, "name")[1] and "frame with-names" or "frame", html.svg {

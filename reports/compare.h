@@ -1,6 +1,8 @@
 /* Compares several targets under the same scenario and seeds: the statistics of their figures over all runs. The
- * modules in compare/ draw conclusions from those, and write the pages. */
+ * modules in compare/ and table/ show them. */
 #pragma once
+
+#include <jansson.h>
 
 #include "checkers/checkers.h"
 #include "history/figures/figures.h"
@@ -51,6 +53,7 @@ const struct latency *compare_latency(const struct compare_row *row, const struc
 double compare_value(const struct compare_row *row, const struct measured *m); /* NAN if the run lacks this figure */
 
 /* If no run has the figure, the numbers are NAN. */
+struct spread spread_with_interval(double *values, uint32_t count); /* sorts them */
 struct spread compare_spread(const struct compare_row *row, const struct compared_target *t);
 /* Returns the confidence, from 0 to 1, of the interval for this many runs. It leaves out *trimmed runs at each end. */
 double median_confidence(uint32_t runs, uint32_t *trimmed);
@@ -61,6 +64,21 @@ double *compare_values(const struct compare_row *row, const struct compared_targ
 #define RANK_VALUES_MIN 8u /* in each sample; with fewer, rank_distance errs towards "no difference" */
 /* Returns the z-score of a rank test: by how many standard deviations the values of `a` rank above those of `b`. */
 double rank_distance(const double *a, uint32_t a_count, const double *b, uint32_t b_count);
+
+/* A client that leaves a node as soon as the answer is late adds no more to an outage than the deadline allows. With less
+ * than 0.1 s, it would give up on a node for one slow sync. */
+static inline uint64_t neutral_timeout_ns(struct threshold deadline) {
+    return deadline.ns > 100 * NS_PER_MS ? deadline.ns : 100 * NS_PER_MS;
+}
+
+/* Copies the limits of the service-level checks; each percentile is one. Returns their number. */
+uint32_t limits_of_checks(const struct check_result *checks, size_t count,
+                          struct measured_limit out[MEASURE_LIMITS_MAX]);
+
+/* A column of a result's table begins as json_object(). column_finish replaces it by its cells, as in `table-json`. */
+void column_add_run(json_t *column, const struct measured *m);
+void column_add_limits(json_t *column, const struct measured_limit *limits, uint32_t count);
+json_t *column_finish(json_t *column);
 
 /* These texts are temporary, like those of text_printf. */
 const char *compare_marks(const struct compare_row *row, const struct compared_target *t); /* all that apply */

@@ -222,16 +222,20 @@ double *compare_values(const struct compare_row *row, const struct compared_targ
     return values;
 }
 
+struct spread spread_with_interval(double *values, uint32_t count) {
+    uint32_t trimmed;
+    if (count == 0) return (struct spread){0, NAN, NAN, NAN, NAN, NAN, NAN, NAN};
+    struct spread s = spread_of(values, count);
+    median_confidence(count, &trimmed);
+    s.low = values[trimmed];
+    s.high = values[count - 1 - trimmed];
+    return s;
+}
+
 struct spread compare_spread(const struct compare_row *row, const struct compared_target *t) {
-    uint32_t count, trimmed;
+    uint32_t count;
     double *values = compare_values(row, t, &count);
-    struct spread s = {0, NAN, NAN, NAN, NAN, NAN, NAN, NAN};
-    if (count) {
-        s = spread_of(values, count);
-        median_confidence(count, &trimmed);
-        s.low = values[trimmed];
-        s.high = values[count - 1 - trimmed];
-    }
+    struct spread s = spread_with_interval(values, count);
     free(values);
     return s;
 }

@@ -22,12 +22,17 @@ bool character_misleads(uint32_t c); /* it is invisible or changes the direction
 
 uint64_t history_end_ns(const struct history *h); /* the last moment anything was observed; at least 1 ms */
 
-/* run/faults.c. If the fault hit the leader, returns its number, counted from 1; otherwise 0. Call it for the
- * faults in their order, with one `seen` that starts as zero. */
-struct leaders_seen {
-    uint32_t samples, mask;
-};
+/* run/faults.c. If the fault hit the leader, returns its number, counted from 1; otherwise 0. `seen` is as for
+ * leaders_before. */
 int fault_leader_hit(const struct history *h, const struct fault_record *f, uint32_t nodes, struct leaders_seen *seen);
+
+/* marks.c */
+struct marks { /* each counts runs */
+    uint32_t at_least, timeout, too_few, unsupported;
+};
+struct marks marks_of_metric(enum measure measure, double value, struct client_effects effects,
+                             const struct measured *m);
+const char *marks_text(struct marks sum, uint32_t runs); /* temporary */
 
 /* hdr_log.c. `sorted` has at least one latency; `tag` may be "". */
 void hdr_print_header(struct buffer *out, int64_t start_s);
@@ -46,8 +51,9 @@ struct latencies latencies_after_start(struct run_requests *r, struct latency_gr
 /* Returns pairs of n and the latency in ms that one in n requests exceeds. */
 json_t *latency_curve_json(const struct latencies *l);
 
+json_t *latency_limits_json(const struct report_input *in); /* limits.c */
+
 /* latency_details.c */
-json_t *latency_limits_json(const struct report_input *in);
 json_t *latency_slowest_json(const struct run_requests *r);
 json_t *latency_over_time_json(const struct run_requests *r, uint64_t step_ns);
 

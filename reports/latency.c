@@ -14,7 +14,8 @@
 #include "reports/render.h"
 
 #define INTERVALS_MAX 120u
-#define STEPS_PER_NINE 16 /* of the curve of percentiles */
+#define STEPS_PER_NINE 16       /* of the curve of percentiles */
+#define SAME_PERIOD_NS NS_PER_S /* outages that are closer together belong to one slow period */
 #define ALL LATENCY_ALL
 
 static const struct {
@@ -93,12 +94,30 @@ static struct span fault_span(const struct work *w, uint32_t fault) {
     return (struct span){f->start_ns, fault_end_ns(f, w->end_ns)};
 }
 
-/* "Before" and "after" are as long as the fault, and at least a second. */
+static bool has_calm_requests(const struct due_operations *d, struct span when) {
+    BISECT(size_t, at, 0, d->count, d->ops[at].due_ns < when.start_ns);
+    for (; at < d->count && d->ops[at].due_ns < when.end_ns; at++)
+        if (d->ops[at].block == CALM_BLOCK) return true;
+    return false;
+}
+
+/* "Before" and "after" are as long as the fault and at least a second, but end where another fault begins or ends. They
+ * leave out the requests that a fault has delayed, unless there are no others. */
 static json_t *around_fault_json(struct work *w, struct latency_group g, struct span fault) {
-    uint64_t start = fault.start_ns, end = fault.end_ns, length = end - start > NS_PER_S ? end - start : NS_PER_S;
-    const struct span phases[] = {{start > length ? start - length : 0, start}, fault, {end, end + length}};
+    uint64_t start = fault.start_ns, end = fault.end_ns, length = MAX(end - start, NS_PER_S);
+    struct span phases[] = {
+        {MIN(MAX(start - MIN(start, length), w->requests.input.warmup_ns), start), start}, fault, {end, end + length}};
+    for (uint32_t i = 0; i < w->in->history->faults_count; i++) {
+        struct span other = fault_span(w, i);
+        if (other.start_ns < start)
+            phases[0].start_ns = MAX(phases[0].start_ns, other.end_ns <= start ? other.end_ns : other.start_ns);
+        if (other.end_ns > end)
+            phases[2].end_ns = MIN(phases[2].end_ns, other.start_ns >= end ? other.start_ns : other.end_ns);
+    }
+
     json_t *around = json_array();
     for (size_t i = 0; i < sizeof phases / sizeof *phases; i++) {
+        g.blocks = i != 1 && has_calm_requests(&w->requests.due, phases[i]) ? 1u << CALM_BLOCK : 0;
         struct latencies l = latencies_of(&w->requests.due, g, phases[i], PHASE_INTERVAL);
         json_array_append_new(around, with_span(percentiles_json(&l), phases[i]));
     }
@@ -143,7 +162,6 @@ static json_t *details_json(struct work *w, json_t *options) {
     struct span start = {0, w->requests.input.warmup_ns};
     uint32_t places = MIN(w->in->nodes + (uint32_t)json_integer_at(options, "spares"), FAULT_ENDPOINTS_MAX);
     json_t *faults = json_array(), *late = json_array();
-    if (w->in->run) run_info_name_nodes(w->in->run); /* a report can have several runs */
     struct leaders_seen seen = {0};
     for (uint32_t i = 0; i < h->faults_count; i++) {
         int leader = fault_leader_hit(h, &h->faults[i], places, &seen);
@@ -194,15 +212,22 @@ static json_t *regions_json(const struct measured *m) {
     return regions;
 }
 
+/* If answers come in bursts, a higher rate would show further outages between those of a slow period. */
 static json_t *outages_found_json(const struct work *w, const struct measured *m) {
     size_t count;
     struct long_wait *outages = outages_find(&w->requests.input, &w->requests.due, m->threshold.ns, &count);
     json_t *all = json_array();
     double down_ms = 0, uncertain_ms = 0;
+    int period = 0;
     for (const struct long_wait *o = outages; o < outages + count; o++) {
         double ms = (double)span_length_ns(o->when) / 1e6, resolution_ms = (double)o->resolution_ns / 1e6;
-        json_array_append_new(all, json_pack("{s:f, s:f, s:f}", "from", ns_to_seconds(o->when.start_ns), "ms", ms,
-                                             "resolution_ms", resolution_ms));
+        uint64_t gap_ns = o > outages ? o->when.start_ns - o[-1].when.end_ns : UINT64_MAX;
+        if (gap_ns < SAME_PERIOD_NS)
+            uncertain_ms += (double)gap_ns / 1e6;
+        else
+            period++;
+        json_array_append_new(all, json_pack("{s:f, s:f, s:f, s:i}", "from", ns_to_seconds(o->when.start_ns), "ms", ms,
+                                             "resolution_ms", resolution_ms, "period", period));
         down_ms += ms;
         uncertain_ms += resolution_ms;
     }
@@ -210,6 +235,13 @@ static json_t *outages_found_json(const struct work *w, const struct measured *m
 
     double points = count ? (100 - m->values[MEASURE_AVAILABILITY]) * uncertain_ms / down_ms : 0;
     return json_pack("{s:o, s:f}", "outages", all, "availability_resolution", fmin(points, 100));
+}
+
+static json_t *table_json(const struct report_input *in, struct measured *m) {
+    json_t *column = json_object();
+    m->limits_count = limits_of_checks(in->checks, in->checks_count, m->limits);
+    column_add_run(column, m);
+    return column_finish(column);
 }
 
 static json_t *run_json(const struct report_input *in, struct buffer *log) {
@@ -220,9 +252,10 @@ static json_t *run_json(const struct report_input *in, struct buffer *log) {
     struct measured m;
     w.requests.input = input_of(in, &w.requests.regions);
     if (in->threshold.ns) w.requests.input.late_after_ns = in->threshold.ns;
-    measure_run(&w.requests.input, &m); /* it lists the requests, too, and one such list at a time is enough */
+    w.requests.input.lists_faults = true;
+    run_info_name_nodes(run); /* a report can have several runs */
+    measure_run_keeping_requests(&w.requests.input, &m, &w.requests.due);
     if (in->threshold.ns) m.threshold = in->threshold;
-    due_operations_init(&w.requests.due, &w.requests.input);
     add_groups(&w, ALL);
     for (uint32_t f = 0; f < OP_CUSTOM + h->custom_count; f++) {
         size_t i = 0;
@@ -239,6 +272,7 @@ static json_t *run_json(const struct report_input *in, struct buffer *log) {
                                         "late_after_source", threshold_source_names[m.threshold.source],
                                         "never_recovered", m.levels[m.level].never_recovered));
     if (log || in->threshold.ns) json_object_update_new(o, outages_found_json(&w, &m));
+    if (log || in->threshold.ns) json_object_set_new(o, "table", table_json(in, &m));
     if (log) json_object_update_new(o, details_json(&w, options));
     run_requests_free(&w.requests);
     json_decref(options);
@@ -252,13 +286,14 @@ static json_t *run_json(const struct report_input *in, struct buffer *log) {
  *| are listed in `at_least` (`+`), `timeout` (`^`), `too_few_clients` (`~`) and `unsupported` (`*`).
  *|
  *| `late_after_ms` and `late_after_source` are as in `compare-json`. Each of the `outages` has its start in seconds
- *| (`from`), its length (`ms`) and `resolution_ms`. `availability_resolution` is the sum of the resolutions, in
- *| percentage points. If `never_recovered` is true, `surge_recovery` is a lower bound.
+ *| (`from`), its length (`ms`) and `resolution_ms`. Outages less than 1 s apart have the same number in `period`.
+ *| `availability_resolution` is the sum of the resolutions and of the gaps within a period, in percentage points.
+ *| If `never_recovered` is true, `surge_recovery` is a lower bound.
  *| @option run string -- the id of the first run
  *| @option report string -- the path of the report
  *| @option latency object[] = absent -- with `--latency`, for each run: `run`, `title`, `worthless`, `closed_loop`,
- *|   `figures` (the metrics, each `null` if it has no value), `limits`, `notes`, `groups`, `regions` and `outages`.
- *|   After a regression, also `baseline`
+ *|   `figures` (the metrics, each `null` if it has no value), `limits`, `notes`, `groups`, `regions`, `outages`,
+ *|   and the `table` (see `table-json`). After a regression, also `baseline`
  *| @option version string -- the release of harrow */
 json_t *latency_summary(const struct report_input *in) {
     return run_json(in, NULL);

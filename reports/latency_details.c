@@ -1,5 +1,4 @@
-/* What a latency report shows besides percentiles: the scenario's limits, the slowest operations, and counts over
- * time. */
+/* What a latency report shows besides percentiles: the slowest operations, and counts over time. */
 #include <math.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -11,54 +10,6 @@
 #define SLOWEST_MAX 10u
 #define ROWS_PER_DECADE 6 /* of the heat map, which begins at 1 ns */
 enum { ROWS = 14 * ROWS_PER_DECADE };
-
-static json_t *limit_json(const struct check_result *c, enum verdict verdict, struct measurement m) {
-    return json_pack("{s:o, s:s, s:o, s:o?, s:o?, s:o?, s:b, s:o}", "check", json_text(c->name), "verdict",
-                     verdict_name(verdict), "unit", json_text(m.unit), "least", json_real(m.least), "greatest",
-                     json_real(m.greatest), "limit", json_real(m.limit), "is_minimum", m.is_minimum, "detail",
-                     json_text(c->detail));
-}
-
-static void add_diagnosis(json_t *limit, const struct report_input *in, const struct check_result *c) {
-    if (!has_diagnosis(c)) return;
-    json_t *options = json_loads(text_or(in->run->options_json, "{}"), 0, NULL);
-    uint32_t places = MIN(in->nodes + (uint32_t)json_integer_at(options, "spares"), FAULT_ENDPOINTS_MAX);
-    json_decref(options);
-
-    run_info_name_nodes(in->run); /* a report can have several runs */
-    json_t *d = diagnosis_json(in->history, c, places);
-    if (in->main_ns && c->diagnosis.to_ns > in->main_ns)
-        json_object_set_new(d, "main_end", json_real(ns_to_seconds(in->main_ns)));
-    json_object_set_new(limit, "diagnosis", d);
-}
-
-/* Lists the service-level checks, also those that could measure nothing. Each percentile is a limit of its own. */
-json_t *latency_limits_json(const struct report_input *in) {
-    json_t *limits = json_array();
-    for (const struct check_result *c = in->checks; c && c < in->checks + in->checks_count; c++) {
-        if (!check_has(c, TRAIT_OF_SERVICE) || (!c->measured.unit && c->verdict == VERDICT_VALID)) continue;
-        struct measurement none = {"", NAN, NAN, NAN};
-        if (!c->limits_count) {
-            json_t *o = limit_json(c, c->verdict, c->measured.unit && !c->not_exercised ? c->measured : none);
-            add_diagnosis(o, in, c);
-            json_array_append_new(limits, o);
-        }
-
-        for (const struct percentile_limit *p = c->limits; p && p < c->limits + c->limits_count; p++) {
-            /* A check can end as unknown for a reason that no percentile shows. */
-            enum verdict verdict = p->verdict == VERDICT_INVALID || c->limits_count == 1 ? c->verdict : p->verdict;
-            struct measurement m = {"seconds", p->seconds, p->at_least ? INFINITY : p->seconds, p->limit};
-            json_t *o = limit_json(c, verdict, m);
-            json_object_update_new(o, json_pack("{s:f, s:o, s:o, s:o}", "percentile", p->percent, "operation",
-                                                json_text(p->operation), "region", json_text(p->region), "period",
-                                                json_text(p->period)));
-            json_object_set_new(o, "too_few_clients", json_boolean(p->too_few_clients));
-            if (verdict == VERDICT_INVALID && p->limit == c->measured.limit) add_diagnosis(o, in, c);
-            json_array_append_new(limits, o);
-        }
-    }
-    return limits;
-}
 
 static json_t *parts_json(const struct history *h, uint32_t op) {
     for (const struct try_parts *p = h->parts; p && p < h->parts + h->parts_count; p++) {

@@ -5,10 +5,6 @@
 
 #define GIVEN_UP_PERCENT_MAX 1 /* with more, the clients' timeout has cut the backlog of a surge short */
 
-struct marks { /* each counts runs */
-    uint32_t at_least, timeout, too_few, unsupported;
-};
-
 static struct marks marks_of_percentile(const struct compare_row *row, const struct measured *m) {
     const struct latency *l = compare_latency(row, m);
     uint32_t bit = row->permille == 500 ? 0 : row->permille == 990 ? 1 : 2;
@@ -29,9 +25,10 @@ static struct client_effects effects_on(const struct compare_row *row, const str
 /*| @term service-marks [checks/metric-definitions]
  *| When a comparison marks a metric other than a percentile with `~` or `^`.
  *|
- *| harrow looks at the requests of the metric's region or kind of fault, or else at all. They *lack clients* if more
- *| than 0.5 % waited over 10 ms for one, or are `diverted-requests`. They *suffer timeouts* if more than 0.5 % have a
- *| latency that would mark a percentile `^`, and a client waits longer for a node than `late_after`.
+ *| harrow looks at the requests of the metric's block, region or kind of fault, or else at all. They *lack clients* if
+ *| more than 0.5 % waited over 10 ms for one, or are `diverted-requests`. They *suffer timeouts* if more than 0.5 %
+ *| have a latency that would mark a percentile `^`, and a client waits longer for a node than `late_after` and than
+ *| 0.1 s.
  *|
  *| - A fraction served in time gets `~` if they lack clients, and `^` if they suffer timeouts.
  *| - An outage or an availability gets `~` if they lack clients, and there was an outage.
@@ -43,15 +40,14 @@ static struct client_effects effects_on(const struct compare_row *row, const str
  *|   then shortened the backlog by giving up.
  *|
  *| If a simulated CPU or link is saturated, more clients do not help. Only the metrics of a surge then get `~`. */
-static struct marks marks_of_run(const struct compare_row *row, const struct measured *m, double value) {
-    struct client_effects effects = effects_on(row, m);
+struct marks marks_of_metric(enum measure measure, double value, struct client_effects effects,
+                             const struct measured *m) {
     bool too_few = effects.too_few && m->clients_to_compare;
     bool limits_surge = effects.too_few && m->clients < FULL_LOAD_CLIENTS;
-    bool timeouts = effects.timeouts && m->client_timeout_ns > m->threshold.ns;
+    bool timeouts = effects.timeouts && m->client_timeout_ns > neutral_timeout_ns(m->threshold);
     bool is_timeout = timeouts && isnan(m->values[MEASURE_LEADERS]) && 2e6 * value >= (double)m->client_timeout_ns;
 
-    switch (row->measure) {
-    case MEASURES: return marks_of_percentile(row, m);
+    switch (measure) {
     case MEASURE_SERVED:
     case MEASURE_REGION_SERVED:
     case MEASURE_FAULT_SERVED: return (struct marks){.too_few = too_few, .timeout = timeouts};
@@ -74,20 +70,25 @@ static struct marks marks_of_run(const struct compare_row *row, const struct mea
 }
 
 /* A timeout or a lack of clients decides the median only if it applies to half of the runs. */
+const char *marks_text(struct marks sum, uint32_t runs) {
+    return text_printf("%s%s%s%s", sum.at_least ? "+" : "", 2 * sum.timeout >= runs ? "^" : "",
+                       2 * sum.too_few >= runs ? "~" : "", sum.unsupported ? "*" : "");
+}
+
 const char *compare_marks(const struct compare_row *row, const struct compared_target *t) {
     struct marks sum = {0};
     uint32_t runs = 0;
     for (const struct compared_run *run = t->runs; run < t->runs + t->runs_count; run++) {
         double value = run->done ? compare_value(row, run->measured) : NAN;
         if (isnan(value)) continue;
-        struct marks own = marks_of_run(row, run->measured, value);
+        struct marks own = row->measure == MEASURES
+                               ? marks_of_percentile(row, run->measured)
+                               : marks_of_metric(row->measure, value, effects_on(row, run->measured), run->measured);
         sum.at_least += own.at_least;
         sum.timeout += own.timeout;
         sum.too_few += own.too_few;
         sum.unsupported += own.unsupported;
         runs++;
     }
-    if (runs == 0) return "";
-    return text_printf("%s%s%s%s", sum.at_least ? "+" : "", 2 * sum.timeout >= runs ? "^" : "",
-                       2 * sum.too_few >= runs ? "~" : "", sum.unsupported ? "*" : "");
+    return runs ? marks_text(sum, runs) : "";
 }

@@ -12,6 +12,7 @@ function fitTables(root) {
   }
 }
 fitTables(document);
+addEventListener('hashchange', () => document.querySelector(':target > details')?.setAttribute('open', ''));
 addEventListener('resize', () => fitTables(document));
 addEventListener('toggle', e => fitTables(e.target), true);
 

@@ -6,37 +6,30 @@ local COLUMNS = native.columns
 
 local text = {}
 
+text.FEW_REQUESTS_NOTE = "There were too few requests for this percentile. A p99 needs 100."
 text.CLOSED_LOOP_NOTE = "The load is a closed loop, so its latencies hide stalls. Give it a rate to see them."
 
--- The marks of values, the gravest first. A value shows only the first that applies. Each has its key in JSON, and may
--- have `words` that a sentence says instead.
+-- Why a value may be in parentheses, the gravest first. Each has its key and its character in JSON, and a footnote. It
+-- may have `words` that a sentence says instead, and the name of the `remedy` that a comparison offers.
 local MARKS = {
-  { key = "not_valid", mark = "!", note = "A value with ! comes from runs that are not all valid." },
-  { key = "overloaded", mark = "#", note = "A value with # was measured while the target fell behind the rate." },
-  { key = "too_few_clients", mark = "~", words = "with too few clients",
-    note = "A value with ~ depends on the number of clients: too few were free." },
-  { key = "timeout", mark = "^", words = "set by the clients' timeout",
-    note = "A value with ^ is set by the clients' timeout or try_timeout, not by the system." },
-  { key = "at_least", mark = "+", note = "A value with + is a lower bound: harrow did not see all of it." },
+  { key = "overloaded", mark = "#", note = "The target fell behind the rate, so this is mostly the wait for a client." },
+  { key = "too_few_clients", mark = "~", words = "with too few clients", remedy = "clients",
+    note = "This depends on the number of clients: too few were free." },
+  { key = "timeout", mark = "^", words = "set by the clients' timeout", remedy = "clients",
+    note = "The clients' timeout sets this value, and not the system." },
+  { key = "at_least", mark = "+", note = "This is a lower bound: harrow did not see all of it." },
   { key = "unsupported", mark = "*", words = "from few operations",
-    note = "A value with * rests on fewer than 20 operations." },
+    note = "Fewer than 20 operations were slower than this value." },
 }
 
--- Returns the one mark of a value, or "". `applies` gets the key and the character of each mark.
+-- Returns the first mark for which `applies` holds, or nil. It gets the key and the character of each.
 function text.mark(applies)
-  return list.map(MARKS, function(m) return applies(m.key, m.mark) and m.mark end)[1] or ""
+  return list.find(MARKS, function(m) return applies(m.key, m.mark) end)
 end
 
-local function marks_in(characters)
-  return list.filter(MARKS, function(m) return characters:find(m.mark, 1, true) end)
-end
-
-function text.explain_marks(characters) return list.pluck(marks_in(characters), "note") end
-
--- Puts a mark into words: returns "at least 1.00 s", or "1.00 s" and "(set by the clients' timeout)".
+-- Puts a mark or nil into words: returns "at least 1.00 s", or "1.00 s" and "(set by the clients' timeout)".
 function text.with_caveats(value, mark)
-  local words = list.pluck(marks_in(mark), "words")[1]
-  return (mark == "+" and "at least " or "") .. value, words and "(" .. words .. ")"
+  return (mark and mark.key == "at_least" and "at least " or "") .. value, mark and mark.words and "(" .. mark.words .. ")"
 end
 
 -- At least three significant digits; "-" for nil and NaN.
@@ -84,6 +77,9 @@ function text.duration(ns)
   return (unit == 1 and ("%.0f"):format(ns) or text.figure(ns / unit)) .. " " .. name
 end
 
+-- For a setting: "50 ms", "1.5 s"
+function text.milliseconds(ms) return ms < 1000 and ("%.9g ms"):format(ms) or ("%.9g s"):format(ms / 1000) end
+
 -- "a, b and c"
 function text.list(words)
   if #words < 2 then return words[1] or "" end
@@ -115,31 +111,12 @@ function text.wrap(line)
 end
 
 -- The columns that a text takes in a terminal. Chinese, Japanese and Korean characters, from U+3000, take two.
-local function width_of(cell) return #cell:gsub("[\x80-\xbf]", ""):gsub("[\xe3-\xed]", "..") end
+function text.width(cell) return #cell:gsub("[\x80-\xbf]", ""):gsub("[\xe3-\xed]", "..") end
 
-function text.pad_right(cell, width) return cell .. (" "):rep(width - width_of(cell)) end
-function text.pad_left(cell, width) return (" "):rep(width - width_of(cell)) .. cell end
+function text.pad_right(cell, width) return cell .. (" "):rep(width - text.width(cell)) end
+function text.pad_left(cell, width) return (" "):rep(width - text.width(cell)) .. cell end
 
 -- Keeps a user's name from beginning a line of its own.
 function text.one_line(name) return (name:gsub("[\n\t]", " ")) end
-
--- Returns the lines of a table. The two functions align its first column and the others. The columns that do not fit go
--- into further tables, which repeat the first column.
-function text.table(rows, pad_first, pad)
-  local widths = list.map(rows[1], function(_, column)
-    return select(3, list.spread(list.map(rows, function(row) return width_of(row[column]) end)))
-  end)
-  local lines, column = {}, 2
-  while widths[column] do
-    local part, used = list.map(rows, function(row) return pad_first(row[1], widths[1]) end), widths[1]
-    repeat
-      for i, row in ipairs(rows) do part[i] = part[i] .. "  " .. pad(row[column], widths[column]) end
-      used, column = used + 2 + widths[column], column + 1
-    until not widths[column] or used + 2 + widths[column] > COLUMNS
-    if #lines > 0 then table.insert(lines, "") end
-    for _, line in ipairs(part) do table.insert(lines, (line:gsub(" +$", ""))) end
-  end
-  return lines
-end
 
 return text

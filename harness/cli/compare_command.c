@@ -5,6 +5,7 @@
 #include <errno.h>
 
 #include "base/file.h"
+#include "harness/cli/excerpt.h"
 #include "harness/search/compare/comparison.h"
 #include "targets/node/catalogue.h"
 
@@ -35,7 +36,6 @@ static int print_results(const struct cli *c, const struct grid *s) {
     json_t *root = grid_json(s, c->json || writes || c->given[OPTION_CSV]);
     const char *form = c->given[OPTION_CSV] ? "csv" : c->verbose ? "whole" : "brief";
     bool cuts = cli_cuts_results(c) && !c->given[OPTION_CSV];
-    if (cuts && !s->sweeps_count) form = "screen";
     if (whole && !c->json)
         fputs(render_text(text_printf("compare.%s.%s", s->sweeps_count ? "sweep" : "terminal", form), root), stdout);
     fputs(render_text(cuts ? "compare.terminal.main_problems" : "compare.terminal.problems", root), out);
@@ -68,7 +68,8 @@ static void print_heading(const struct cli *c, const struct grid *s) {
         double operations = s->choices.operations * compare_runs_count(k);
         fprintf(out, ", %u runs", s->sweep.points_count * compare_runs_count(k));
         print_sets(out, c->sets, c->sets_count, c->number[OPTION_TIME]);
-        fprintf(out, "\n%s", s->sweep.method);
+        fputc('\n', out);
+        print_lines(out, s->sweep.method, (struct excerpt){"", SIZE_MAX, SIZE_MAX});
         if (operations > MANY_OPERATIONS)
             fprintf(out, "note     up to %.0f million operations will take long; a shorter --time helps\n",
                     operations / 1e6);
@@ -76,11 +77,8 @@ static void print_heading(const struct cli *c, const struct grid *s) {
         print_sets(out, k->common.sets, k->common.sets_count, c->number[OPTION_TIME]);
         if (c->given[OPTION_WARMUP])
             fprintf(out, ", excluding the first %.3g s", (double)c->number[OPTION_WARMUP] / 1e9);
-        else
-            fprintf(out, "\nexcluding the start of each run, until its first answers");
         fputc('\n', out);
     }
-    fputc('\n', out);
     fflush(out);
 }
 

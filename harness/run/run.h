@@ -159,6 +159,7 @@ struct run_result {
     struct world_config world;         /* the scenario's settings; its pointers are not valid */
     struct regions regions;            /* the regions of the nodes and the clients */
     struct surges surges;
+    uint64_t latency_limit_ns; /* as scenario_latency_limit_ns returns it */
 };
 
 /* A runner reuses its world and history for many runs, with the same results as a fresh one. */

@@ -97,6 +97,7 @@ void result_summarize(const struct runner *r, struct run_result *out) {
     out->byzantine_max = target_byzantine_max(r->target, out->nodes);
     out->regions = r->scenario->world.regions;
     out->surges = r->scenario->surges;
+    out->latency_limit_ns = scenario_latency_limit_ns(r->scenario);
     out->clients = r->scenario->world.clients;
     const struct workload_config *config = r->scenario->workload_config;
     const char *workload = config ? workload_kinds[config->kind].name : r->scenario->workload_source;

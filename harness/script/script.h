@@ -176,6 +176,15 @@ struct scenario { /* the plain data of a scenario; the script owns it */
     uint64_t settings[SETTINGS_COUNT]; /* a hash of each setting's value; 0 if the scenario omits the setting */
 };
 
+/* Returns the highest limit of its latency checks, or 0. It is the default deadline of the metrics. */
+static inline uint64_t scenario_latency_limit_ns(const struct scenario *s) {
+    uint64_t ns = 0;
+    for (const struct scenario_check *k = s->checks; k && k < s->checks + s->checks_count; k++)
+        if (k->kind == CHECK_SERVICE && k->service.kind == SERVICE_LATENCY && k->service.limit_ns > ns)
+            ns = k->service.limit_ns;
+    return ns;
+}
+
 static inline bool scenario_needs_program(const struct scenario *s) {
     return s->operation && strcmp(s->operation, "maelstrom") == 0;
 }

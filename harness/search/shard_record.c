@@ -90,7 +90,58 @@ static const struct field effects_fields[] = {
     {FIELD(client_effects, timeouts, AS_FLAG)},
     {0},
 };
+static const struct field percentile_fields[] = {
+    {FIELD(percentile, ns, AS_INTEGER)},
+    {FIELD(percentile, at_least, AS_FLAG)},
+    {FIELD(percentile, timeout, AS_FLAG)},
+    {FIELD(percentile, too_few_clients, AS_FLAG)},
+    {0},
+};
+static const struct field block_latency_fields[] = {
+    {FIELD(block_latency, count, AS_INTEGER)},
+    {FIELD(block_latency, p50, AS_OBJECT), percentile_fields},
+    {FIELD(block_latency, p99, AS_OBJECT), percentile_fields},
+    {0},
+};
+static const struct field block_fields[] = {
+    {FIELD(result_block, title, AS_TEXT)},
+    {FIELD(result_block, name, AS_TEXT)},
+    {FIELD(result_block, start_ns, AS_INTEGER)},
+    {FIELD(result_block, requests, AS_INTEGER)},
+    {FIELD(result_block, unanswered, AS_INTEGER)},
+    {FIELD_ARRAY(result_block, latencies, AS_OBJECT), block_latency_fields},
+    {FIELD_ARRAY(result_block, levels, AS_OBJECT), in_faults_fields},
+    {FIELD(result_block, throughput, AS_REAL)},
+    {FIELD(result_block, failover_ms, AS_REAL)},
+    {FIELD(result_block, recovery_ms, AS_REAL)},
+    {FIELD(result_block, never_recovered, AS_FLAG)},
+    {FIELD(result_block, is_surge, AS_FLAG)},
+    {FIELD(result_block, effects, AS_OBJECT), effects_fields},
+    {0},
+};
+static const struct field limit_fields[] = {
+    {FIELD(measured_limit, check, AS_TEXT)},
+    {FIELD(measured_limit, unit, AS_TEXT)},
+    {FIELD(measured_limit, operation, AS_TEXT)},
+    {FIELD(measured_limit, region, AS_TEXT)},
+    {FIELD(measured_limit, period, AS_TEXT)},
+    {FIELD(measured_limit, percent, AS_REAL)},
+    {FIELD(measured_limit, least, AS_REAL)},
+    {FIELD(measured_limit, greatest, AS_REAL)},
+    {FIELD(measured_limit, limit, AS_REAL)},
+    {FIELD(measured_limit, is_minimum, AS_FLAG)},
+    {FIELD(measured_limit, too_few_clients, AS_FLAG)},
+    {FIELD(measured_limit, verdict, AS_INTEGER)},
+    {0},
+};
 static const struct field measured_fields[] = {
+    {FIELD_ARRAY(measured, blocks, AS_OBJECT), block_fields},
+    {FIELD(measured, blocks_count, AS_INTEGER)},
+    {FIELD_ARRAY(measured, operations, AS_TEXT)},
+    {FIELD(measured, operations_count, AS_INTEGER)},
+    {FIELD(measured, has_roles, AS_FLAG)},
+    {FIELD_ARRAY(measured, limits, AS_OBJECT), limit_fields},
+    {FIELD(measured, limits_count, AS_INTEGER)},
     {FIELD_ARRAY(measured, values, AS_REAL)},
     {FIELD(measured, clients, AS_INTEGER)},
     {FIELD(measured, warmup_ns, AS_INTEGER)},
@@ -150,7 +201,9 @@ bool measured_from_json(const json_t *detail, struct measured *m) {
                  m->faults_count <= MEASURE_FAULTS_MAX && m->bins_count <= MEASURE_BINS_MAX &&
                  m->regions_count <= MEASURE_REGIONS_MAX && m->around_count <= AROUND_KINDS_MAX &&
                  m->levels_count <= THRESHOLD_STEPS && m->level < THRESHOLD_STEPS &&
-                 m->fault_kinds_count <= MEASURE_FAULT_KINDS_MAX && m->threshold.source <= THRESHOLD_SET;
+                 m->fault_kinds_count <= MEASURE_FAULT_KINDS_MAX && m->threshold.source <= THRESHOLD_SET &&
+                 m->blocks_count <= BLOCKS_MAX && m->operations_count <= BLOCK_OPERATIONS_MAX &&
+                 m->limits_count <= MEASURE_LIMITS_MAX;
     if (!sound) memset(m, 0, sizeof *m);
     return sound;
 }

@@ -266,6 +266,8 @@ static void get_figures(const struct run_result *r, const struct history *h, boo
                                         .region_names = names,
                                         .regions_count = r->regions.count,
                                         .late_after_ns = r->world.late_after_ns,
+                                        .limit_ns = r->latency_limit_ns,
+                                        .spares = r->world.spares,
                                         .surges = surges,
                                         .surges_count = r->surges.count,
                                         .messages = r->counters.messages,
@@ -276,6 +278,7 @@ static void get_figures(const struct run_result *r, const struct history *h, boo
                                         .cpu_ns = r->counters.cpu_ns},
                 out);
     free(region_of_client);
+    out->limits_count = limits_of_checks(r->checks, r->checks_count, out->limits);
     for (uint32_t i = 0; i < out->regions_count; i++)
         out->regions[i].quorum_ms = quorum_round_trip_ms(&r->regions, i, r->world.nodes - r->world.spares);
 }

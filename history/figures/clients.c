@@ -104,10 +104,11 @@ static struct tally tally_in_faults(const struct measure_input *in, const struct
 }
 
 bool measure_client_effects(const struct measure_input *in, const struct due_operations *d, struct measured *out) {
-    struct tally all = {0}, by_region[MEASURE_REGIONS_MAX] = {0};
+    struct tally all = {0}, by_region[MEASURE_REGIONS_MAX] = {0}, by_block[BLOCKS_MAX] = {0};
     for (const struct due_operation *r = d->ops; r < d->ops + d->count; r++) {
         count_request(in, r, &all);
         count_request(in, r, &by_region[r->region]);
+        count_request(in, r, &by_block[r->block]);
     }
     out->effects = effects_of(all);
 
@@ -119,6 +120,10 @@ bool measure_client_effects(const struct measure_input *in, const struct due_ope
     for (uint32_t i = 0; i < out->fault_kinds_count; i++) {
         out->fault_effects[i] = effects_of(tally_in_faults(in, d, out->fault_kinds[i]));
         too_few |= out->fault_effects[i].too_few;
+    }
+    for (struct result_block *b = out->blocks; b < out->blocks + out->blocks_count; b++) {
+        b->effects = effects_of(by_block[b - out->blocks]);
+        too_few |= b->effects.too_few;
     }
     return too_few;
 }

@@ -3,7 +3,8 @@
  * description beside its computation. tests/trust/load/reference.py is written from both.
  *
  * requests.c gives each request its latency, and percentiles.c ranks them. threshold.c says when an answer is late.
- * downtime.c and failover.c find outages, and service_levels.c adds them up. measure.c has most other metrics.
+ * downtime.c and failover.c find outages, and service_levels.c adds them up. periods.c divides the run among its
+ * faults, and blocks.c measures each part for the table of a result. measure.c has most other metrics.
  *
  * Only the main phase after the warm-up is measured. An operation is committed if it was answered. All metrics come
  * from the history and the world's counters, so in the simulator a seed always gives the same, except CPU time. */
@@ -118,7 +119,7 @@ struct measured_region {
 #define THRESHOLD_STEPS 16u
 struct threshold { /* after which an answer is late */
     uint64_t ns;
-    enum threshold_source { THRESHOLD_MEASURED, THRESHOLD_GUESSED, THRESHOLD_SET } source;
+    enum threshold_source { THRESHOLD_MEASURED, THRESHOLD_GUESSED, THRESHOLD_LIMIT, THRESHOLD_SET } source;
 };
 extern const char *const threshold_source_names[THRESHOLD_SET + 1];
 struct service_received { /* by some requests; NAN if there are none */
@@ -162,6 +163,33 @@ struct client_effects { /* on some requests; see `service-marks` in reports/mark
     bool too_few, timeouts;
 };
 
+#define BLOCKS_MAX 24u /* they fit a mask */
+#define CALM_BLOCK 0u
+#define BLOCK_OPERATIONS_MAX 8u /* with more kinds, a block has the percentiles of all together */
+#define BLOCK_TITLE_BYTES 96u
+struct result_block {              /* some requests of a run; see `blocks` in periods.c */
+    char title[BLOCK_TITLE_BYTES]; /* "kill, leader" */
+    char name[BLOCK_TITLE_BYTES];  /* the same without roles, by which it matches a target that has none; or "" */
+    uint64_t start_ns;             /* of its first period */
+    uint64_t requests, unanswered;
+    struct block_latency {
+        uint64_t count;
+        struct percentile p50, p99;
+    } latencies[BLOCK_OPERATIONS_MAX];                /* as in measured.operations */
+    struct service_in_faults levels[THRESHOLD_STEPS]; /* as in measured.levels */
+    double throughput, failover_ms, recovery_ms;      /* the first two may be NAN */
+    bool never_recovered, is_surge;
+    struct client_effects effects;
+};
+
+#define MEASURE_LIMITS_MAX 16u
+struct measured_limit { /* of a check; as in struct measurement and struct percentile_limit */
+    char check[64], unit[MEASURE_NAME_BYTES], operation[MEASURE_NAME_BYTES], region[MEASURE_NAME_BYTES], period[64];
+    double percent, least, greatest, limit; /* `percent` is 0 unless it limits a percentile */
+    bool is_minimum, too_few_clients;
+    uint8_t verdict;
+};
+
 #define MEASURE_REMARK_BYTES 128u
 struct measured {            /* one run; has no pointers, so that it can be in shared memory */
     double values[MEASURES]; /* NAN if not measured or if there is no data */
@@ -189,7 +217,14 @@ struct measured {            /* one run; has no pointers, so that it can be in s
     uint32_t buckets[LATENCY_BUCKETS]; /* latencies of all operations */
     uint64_t bin_ns;
     uint32_t bins[MEASURE_BINS_MAX], bins_count; /* ok operations over time, including the warm-up */
+    struct result_block blocks[BLOCKS_MAX];
+    char operations[BLOCK_OPERATIONS_MAX][MEASURE_NAME_BYTES]; /* "" means all */
+    uint32_t blocks_count, operations_count;
+    bool has_single_faults; /* each fault has a block of its own; see lists_faults */
+    bool has_roles;         /* some fault began while a leader was known */
     /* The caller of measure_run sets the rest. A setting is "" if it does not apply. */
+    struct measured_limit limits[MEASURE_LIMITS_MAX];
+    uint32_t limits_count;
     char settings[COMPARED_SETTINGS][MEASURE_NAME_BYTES];
     char remark[MEASURE_REMARK_BYTES];      /* as in struct protocol */
     char leader_region[MEASURE_NAME_BYTES]; /* for most of the measured time; "" if there is none */
@@ -203,13 +238,15 @@ struct measure_input {
     uint64_t warmup_ns, main_ns;     /* the end of the warm-up, and of the main phase */
     bool warmup_is_start;            /* then only the totals count from warmup_ns, and all else from history_start_ns */
     uint32_t clients;                /* the number of client slots; process p uses slot p % clients */
-    uint32_t nodes;                  /* without spares; 0 if unknown */
+    uint32_t nodes, spares;          /* the first is without the second; 0 if unknown */
     uint32_t pinned_nodes;           /* if clients are pinned, the number of nodes; else 0 */
     const uint8_t *region_of_node;   /* may be NULL */
     const uint8_t *region_of_client; /* by slot; NULL: there are no regions */
     const char *const *region_names;
     uint32_t regions_count;
     uint64_t late_after_ns;    /* 0 for the default */
+    uint64_t limit_ns;         /* of the scenario's latency checks, or 0; it is that default */
+    bool lists_faults;         /* each of a few faults gets a block of its own */
     const struct span *surges; /* in order */
     uint32_t surges_count;
     const bool *last_step_answered; /* by operation; if it is NULL, the tries tell */
@@ -236,8 +273,9 @@ struct due_operation {             /* a request of the load, or several unsent o
     uint32_t count, region, origin;
     uint16_t f; /* unsent requests get the kinds of the others, in proportion */
     bool answered, timeout, overlaps_fault;
-    bool dropped;      /* it waited for a client until its timeout */
-    bool hopeless;     /* it was dropped, and the system would not have answered it in that time either */
+    uint8_t block;     /* only measure_run sets it */
+    bool dropped : 1;  /* it waited for a client until its timeout */
+    bool hopeless : 1; /* it was dropped, and the system would not have answered it in that time either */
     bool queued : 1;   /* it waited for a client for more than QUEUED_MIN_NS */
     bool diverted : 1; /* see clients.c */
 };
@@ -251,6 +289,8 @@ struct due_operations {        /* of the main phase */
 };
 void due_operations_init(struct due_operations *d, const struct measure_input *in);
 void due_operations_free(struct due_operations *d);
+/* Like measure_run, but the caller gets the requests with their blocks, and frees them. */
+void measure_run_keeping_requests(const struct measure_input *in, struct measured *out, struct due_operations *due);
 uint32_t clients_needed(const struct due_operations *d, uint64_t from_ns); /* so that no later request waits */
 
 /* Overloaded clients send a request long after it was due. If that is after the start, it is not part of it. */
@@ -266,7 +306,7 @@ uint64_t latency_unsent(const struct history *h, uint64_t main_ns);
 /* clients.c */
 void mark_diverted(struct due_operations *d,
                    const struct measure_input *in); /* d has only operations, as they were sent */
-/* Needs the regions and kinds of fault in `out`. Returns whether some requests had too few clients. */
+/* Needs the regions, blocks and kinds of fault in `out`. Returns whether some requests had too few clients. */
 bool measure_client_effects(const struct measure_input *in, const struct due_operations *d, struct measured *out);
 
 /* load.c */
@@ -287,9 +327,11 @@ size_t retries_between(const struct retries *r, struct span when);
 struct latency_group {
     uint32_t f, region; /* or LATENCY_ALL */
     enum { FAULTS_OR_NOT, WITHOUT_FAULTS, WITH_FAULTS } faults;
+    uint32_t blocks; /* a mask, or 0 for all */
 };
 static inline bool is_in_group(const struct due_operation *op, struct latency_group g) {
     return (g.f == LATENCY_ALL || g.f == op->f) && (g.region == LATENCY_ALL || g.region == op->region) &&
+           (!g.blocks || g.blocks >> op->block & 1) &&
            (g.faults == FAULTS_OR_NOT || op->overlaps_fault == (g.faults == WITH_FAULTS));
 }
 
@@ -313,7 +355,7 @@ struct percentile latencies_percentile(const struct latencies *l, double permill
 struct spread {     /* of a metric over the runs of one target; quartiles are interpolated */
     uint32_t count; /* runs that have the metric */
     double min, q1, median, q3, max;
-    double low, high; /* the confidence interval of the median; only compare_spread sets it */
+    double low, high; /* the confidence interval of the median; only spread_with_interval sets it */
 };
 struct spread spread_of(double *values, uint32_t count); /* sorts them; all zero if there are none */
 
@@ -365,8 +407,9 @@ struct normal_duration {
     bool is_complete; /* every region with requests has contributed */
 };
 struct normal_duration normal_duration_of(const struct measure_input *in, const struct due_operations *due);
+struct threshold default_threshold(struct normal_duration normal); /* without a limit or a setting */
 struct threshold threshold_of(const struct measure_input *in, struct normal_duration normal);
-/* Returns the threshold for comparing two runs: one that the user has set, or else the higher one. */
+/* Returns the threshold for comparing two runs: one that the user has set, a limit, or else the higher one. */
 struct threshold threshold_of_both(struct threshold a, struct threshold b);
 uint64_t threshold_step_ns(uint32_t step);
 
@@ -390,11 +433,50 @@ struct long_wait *outages_among(const struct long_waits *all, uint32_t region, u
 struct long_wait *outages_find(const struct measure_input *in, const struct due_operations *due, uint64_t late_after_ns,
                                size_t *count);
 
+/* service_levels.c */
+struct served {
+    uint64_t due, in_time;
+};
+static inline void served_count(struct served *s, const struct measure_input *in, const struct due_operation *r,
+                                uint64_t late_after_ns) {
+    bool is_in_time = r->latency_ns <= late_after_ns, still_had_time = is_in_time && r->op == UNSENT && !r->dropped;
+    if (still_had_time || !is_after_start(r, in->warmup_ns)) return;
+    s->due += r->count;
+    s->in_time += is_in_time && r->answered;
+}
+double served_percent(struct served s); /* NAN if none were due */
+
+#define INSTANT_NS (10 * NS_PER_MS) /* some faults take almost no time, such as a restart */
+static inline bool fault_is_instant(const struct fault_record *f) {
+    return f->end_ns < f->start_ns + INSTANT_NS;
+}
+
+/* periods.c */
+struct periods { /* the first begins at 0, and each lasts until the next */
+    struct block_period {
+        uint64_t start_ns;
+        uint32_t block;
+    } * items; /* the caller frees them */
+    size_t count, capacity;
+};
+/* Also names the blocks in `out`, and sets their recoveries. */
+struct periods periods_find(const struct measure_input *in, const struct due_operations *due,
+                            struct normal_duration normal, struct measured *out);
+/* Returns the leader of each service when the fault began: the node elected last, unless it has stepped down or stopped.
+ * Call it for the faults in their order, with one `seen` that starts as zero. */
+struct leaders_seen {
+    uint32_t samples, mask;
+};
+uint32_t leaders_before(const struct history *h, const struct fault_record *f, struct leaders_seen *seen);
+
 /* The steps of measure_run. */
+bool measure_ends_in_time(const struct measure_input *in, uint32_t op); /* it was answered in the measured time */
 bool measure_is_committed(const struct measure_input *in, uint32_t op); /* answered, and in the measured time */
 void measure_parts(const struct measure_input *in, struct measured *out);
 struct span measured_span_of_fault(const struct fault_record *f, uint64_t main_ns);
-void measure_service_levels(const struct measure_input *in, const struct due_operations *due,
+void measure_service_levels(const struct measure_input *in, struct due_operations *due,
                             const struct failover *failovers, struct measured *out);
+void measure_blocks(const struct measure_input *in, struct due_operations *due, const struct failover *failovers,
+                    const struct long_waits *waits, struct normal_duration normal, struct measured *out);
 void measure_around_faults(const struct due_operations *due, const uint64_t *answers_ns, size_t answers_count,
                            struct measured *out); /* needs out->faults; the answers are sorted */

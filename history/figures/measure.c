@@ -56,7 +56,7 @@ static uint64_t hidden_ns(const struct work *w, uint64_t from_ns, uint64_t to_ns
 }
 
 /* Also counts what was sent in the warm-up. Otherwise a short run would seem slower by the operations in flight. */
-static bool is_committed_in_time(const struct measure_input *in, uint32_t op) {
+bool measure_ends_in_time(const struct measure_input *in, uint32_t op) {
     const struct history *h = in->history;
     return history_is_load(h, op) && history_answered(h, op) && h->complete_ns[op] > in->warmup_ns &&
            h->complete_ns[op] < in->main_ns;
@@ -66,7 +66,7 @@ static void collect_ends(struct work *w) {
     const struct history *h = w->in->history;
     w->ends_ns = xmalloc((h->count + (size_t)1) * sizeof *w->ends_ns);
     for (uint32_t op = 0; op < h->count; op++)
-        if (is_committed_in_time(w->in, op)) w->ends_ns[w->ends_count++] = h->complete_ns[op];
+        if (measure_ends_in_time(w->in, op)) w->ends_ns[w->ends_count++] = h->complete_ns[op];
     qsort(w->ends_ns, w->ends_count, sizeof *w->ends_ns, order_u64);
 }
 
@@ -339,7 +339,7 @@ static void measure_costs(const struct measure_input *in, struct measured *out) 
     static const enum measure measures[] = {MEASURE_MESSAGES, MEASURE_BYTES, MEASURE_SYNCS, MEASURE_CPU};
     const uint64_t sums[] = {in->messages, in->message_bytes, in->syncs, in->cpu_ns};
     uint64_t committed = 0;
-    for (uint32_t op = 0; op < in->history->count; op++) committed += is_committed_in_time(in, op);
+    for (uint32_t op = 0; op < in->history->count; op++) committed += measure_ends_in_time(in, op);
     for (size_t i = 0; i < sizeof sums / sizeof *sums && committed; i++)
         if (sums[i] != UINT64_MAX) out->values[measures[i]] = (double)sums[i] / (double)committed;
     out->values[MEASURE_CPU] /= (double)NS_PER_US;
@@ -437,6 +437,8 @@ struct measure_input measure_input_of(const struct history *h, uint64_t main_ns,
     in.nodes = MIN((uint32_t)json_integer_at(options, "nodes"), NODES_MAX);
     in.pinned_nodes = MIN((uint32_t)json_integer_at(options, "pinned_nodes"), NODES_MAX);
     in.late_after_ns = (uint64_t)json_integer_at(options, "late_after_ns");
+    in.limit_ns = (uint64_t)json_integer_at(options, "latency_limit_ns");
+    in.spares = MIN((uint32_t)json_integer_at(options, "spares"), NODES_MAX);
     read_surges(json_object_get(json_object_get(options, "load"), "surges"), a, &in);
 
     const char **names = arena_alloc(a, MEASURE_REGIONS_MAX * sizeof *names);
@@ -464,7 +466,7 @@ struct measure_input measure_input_of(const struct history *h, uint64_t main_ns,
     return in;
 }
 
-void measure_run(const struct measure_input *in, struct measured *out) {
+void measure_run_keeping_requests(const struct measure_input *in, struct measured *out, struct due_operations *due) {
     const struct measure_input *totals = in;
     struct measure_input after_start = *in;
     if (in->warmup_is_start) after_start.warmup_ns = history_start_ns(in->history, in->main_ns);
@@ -494,10 +496,16 @@ void measure_run(const struct measure_input *in, struct measured *out) {
     measure_clients(&w, out);
     measure_elections(in, out);
     free(w.failovers);
-    due_operations_free(&w.due);
     free(w.ends_ns);
     free(w.successes);
     free(w.wanted);
+    *due = w.due;
+}
+
+void measure_run(const struct measure_input *in, struct measured *out) {
+    struct due_operations due;
+    measure_run_keeping_requests(in, out, &due);
+    due_operations_free(&due);
 }
 
 uint64_t nice_step(uint64_t span, uint32_t parts) {

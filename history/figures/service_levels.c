@@ -7,7 +7,6 @@
 
 #include "history/figures/figures.h"
 
-#define INSTANT_NS (10 * NS_PER_MS) /* some faults take almost no time, such as a restart */
 #define AFTER_INSTANT_NS NS_PER_S
 #define RECOVERY_WINDOW_NS NS_PER_S
 #define RECOVERY_REQUESTS_MIN 10u /* in a window; fewer may be lucky */
@@ -19,10 +18,6 @@ struct work {
     const struct due_operations *due;
     struct long_waits waits;
     uint32_t *kind_of_fault; /* an index of measured.fault_kinds, or MEASURE_FAULT_KINDS_MAX */
-};
-
-struct served {
-    uint64_t due, in_time;
 };
 
 static double milliseconds(uint64_t ns) {
@@ -44,15 +39,7 @@ static bool is_in_time(const struct due_operation *r, uint64_t late_after_ns) {
  *| `region_served_in_time` is the same for the requests of one region.
  *| @alias region_served_in_time */
 
-static void count_request(const struct work *w, const struct due_operation *r, uint64_t late_after_ns,
-                          struct served *s) {
-    bool still_had_time = r->op == UNSENT && !r->dropped && r->latency_ns <= late_after_ns;
-    if (still_had_time || !is_after_start(r, w->in->warmup_ns)) return;
-    s->due += r->count;
-    s->in_time += is_in_time(r, late_after_ns);
-}
-
-static double percent_in_time(struct served s) {
+double served_percent(struct served s) {
     return s.due ? 100 * (double)s.in_time / (double)s.due : NAN;
 }
 
@@ -82,14 +69,14 @@ static struct service_received service_of(const struct work *w, uint32_t region,
     bool has_requests = served.due || (region == LATENCY_ALL ? tested_ns : w->waits.regions >> region & 1);
     if (!has_requests) return (struct service_received){NAN, NAN, NAN};
     return (struct service_received){.availability = down_ns ? 100 - 100 * (double)down_ns / (double)tested_ns : 100,
-                                     .served_in_time = percent_in_time(served),
+                                     .served_in_time = served_percent(served),
                                      .outage_ms = milliseconds(longest_ns)};
 }
 
 static void measure_regions(const struct work *w, uint32_t regions_count, struct service_level *level) {
     struct served all = {0}, by_region[MEASURE_REGIONS_MAX] = {0};
     for (const struct due_operation *r = w->due->ops; r < w->due->ops + w->due->count; r++)
-        count_request(w, r, level->late_after_ns, &by_region[r->region]);
+        served_count(&by_region[r->region], w->in, r, level->late_after_ns);
     for (uint32_t i = 0; i < MEASURE_REGIONS_MAX; i++) {
         all = (struct served){all.due + by_region[i].due, all.in_time + by_region[i].in_time};
         if (i < regions_count) level->regions[i] = service_of(w, i, level->late_after_ns, by_region[i]);
@@ -98,8 +85,7 @@ static void measure_regions(const struct work *w, uint32_t regions_count, struct
 }
 
 struct span measured_span_of_fault(const struct fault_record *f, uint64_t main_ns) {
-    bool is_instant = f->end_ns < f->start_ns + INSTANT_NS;
-    return (struct span){f->start_ns, MIN(is_instant ? f->start_ns + AFTER_INSTANT_NS : f->end_ns, main_ns)};
+    return (struct span){f->start_ns, MIN(fault_is_instant(f) ? f->start_ns + AFTER_INSTANT_NS : f->end_ns, main_ns)};
 }
 
 static void list_fault_kinds(struct work *w, struct measured *out) {
@@ -128,9 +114,9 @@ static void measure_served_in_faults(const struct work *w, uint32_t kind, struct
         if (w->kind_of_fault[i] != kind) continue;
         struct span when = measured_span_of_fault(&w->in->history->faults[i], w->in->main_ns);
         size_t first = first_due_from(w->due, when.start_ns), end = first_due_from(w->due, when.end_ns);
-        for (at = MAX(at, first); at < end; at++) count_request(w, &w->due->ops[at], level->late_after_ns, &served);
+        for (at = MAX(at, first); at < end; at++) served_count(&served, w->in, &w->due->ops[at], level->late_after_ns);
     }
-    level->faults[kind].served_in_time = percent_in_time(served);
+    level->faults[kind].served_in_time = served_percent(served);
 }
 
 /*| @term fault_outage [checks/metrics]
@@ -204,12 +190,13 @@ static void measure_surge_recovery(const struct work *w, struct service_level *l
     }
 }
 
-void measure_service_levels(const struct measure_input *in, const struct due_operations *due,
+void measure_service_levels(const struct measure_input *in, struct due_operations *due,
                             const struct failover *failovers, struct measured *out) {
     struct normal_duration normal = normal_duration_of(in, due);
-    out->levels_count = in->late_after_ns ? 1 : THRESHOLD_STEPS;
+    struct threshold own = threshold_of(in, normal);
+    out->levels_count = own.source >= THRESHOLD_LIMIT ? 1 : THRESHOLD_STEPS;
     for (uint32_t i = 0; i < out->levels_count; i++)
-        out->levels[i].late_after_ns = in->late_after_ns ? in->late_after_ns : threshold_step_ns(i);
+        out->levels[i].late_after_ns = own.source >= THRESHOLD_LIMIT ? own.ns : threshold_step_ns(i);
 
     struct work w = {in, due, long_waits_find(in, due, failovers, normal.ns, out->levels[0].late_after_ns)};
     list_fault_kinds(&w, out);
@@ -222,9 +209,10 @@ void measure_service_levels(const struct measure_input *in, const struct due_ope
         measure_outages_in_faults(&w, level);
         measure_surge_recovery(&w, level);
     }
+    measure_blocks(in, due, failovers, &w.waits, normal, out);
     free(w.waits.items);
     free(w.kind_of_fault);
-    measure_select_threshold(out, threshold_of(in, normal));
+    measure_select_threshold(out, own);
 }
 
 bool measure_select_threshold(struct measured *m, struct threshold threshold) {

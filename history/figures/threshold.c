@@ -14,7 +14,7 @@
 /* A busy machine or one slow sync can cause a wait below the first step. */
 static const uint32_t steps_ms[THRESHOLD_STEPS] = {50,   70,   100,  150,  200,  300,   500,   700,
                                                    1000, 1500, 2000, 3000, 5000, 10000, 20000, 60000};
-const char *const threshold_source_names[] = {"measured", "guessed", "set"};
+const char *const threshold_source_names[] = {"measured", "guessed", "limit", "set"};
 
 struct durations { /* of one kind of operation in one region */
     uint64_t *ns;
@@ -38,8 +38,9 @@ static uint64_t first_disturbance_ns(const struct measure_input *in) {
  *|   the rank 1 + ⌊0.9 × (n − 1)⌋.
  *| - The normal duration is the highest p90, because reads under a lease can be a hundred times as fast as writes.
  *|
- *| The default of `late_after` is three times the normal duration, rounded up to 50, 70, 100, 150, 200, 300, 500 or
- *| 700 ms, or to 1, 1.5, 2, 3, 5, 10, 20 or 60 s. If some region has no p90, the result calls the threshold a guess. */
+ *| Unless the scenario has a `latency` check, the default of `late_after` is three times the normal duration, rounded
+ *| up to 50, 70, 100, 150, 200, 300, 500 or 700 ms, or to 1, 1.5, 2, 3, 5, 10, 20 or 60 s. If some region has no p90,
+ *| the result calls the deadline a guess. */
 
 /* Because the samples do not overlap, a stall gives only one, however long it is. For example, a stall of 3 s in 10 s
  * holds up 30 % of the requests. It would decide the p90 of all of them, and then count as normal. */
@@ -77,14 +78,18 @@ uint64_t threshold_step_ns(uint32_t step) {
     return steps_ms[step] * NS_PER_MS;
 }
 
-struct threshold threshold_of(const struct measure_input *in, struct normal_duration normal) {
-    if (in->late_after_ns) return (struct threshold){in->late_after_ns, THRESHOLD_SET};
+struct threshold default_threshold(struct normal_duration normal) {
     uint32_t step = 0;
     while (step + 1 < THRESHOLD_STEPS && threshold_step_ns(step) < LATE_FACTOR * normal.ns) step++;
     return (struct threshold){threshold_step_ns(step), normal.is_complete ? THRESHOLD_MEASURED : THRESHOLD_GUESSED};
 }
 
+struct threshold threshold_of(const struct measure_input *in, struct normal_duration normal) {
+    if (in->late_after_ns) return (struct threshold){in->late_after_ns, THRESHOLD_SET};
+    return in->limit_ns ? (struct threshold){in->limit_ns, THRESHOLD_LIMIT} : default_threshold(normal);
+}
+
 struct threshold threshold_of_both(struct threshold a, struct threshold b) {
-    if ((a.source == THRESHOLD_SET) != (b.source == THRESHOLD_SET)) return a.source == THRESHOLD_SET ? a : b;
+    if (a.source != b.source && MAX(a.source, b.source) >= THRESHOLD_LIMIT) return a.source > b.source ? a : b;
     return (struct threshold){MAX(a.ns, b.ns), MAX(a.source, b.source)};
 }

@@ -1,7 +1,7 @@
--- Sections that break a comparison down: by region, by kind of fault, and by where the time went.
+-- Sections that break a comparison down: by kind of fault, and by where the time went.
 local axis = require "reports.axis"
 local chart = require "reports.chart"
-local figure = require "reports.compare.figure"
+local figure = require "reports.table.figure"
 local html = require "reports.html"
 local list = require "reports.list"
 local page = require "reports.page"
@@ -9,56 +9,32 @@ local parts = require "reports.parts"
 local text = require "reports.text"
 
 local AFTER_FAULT_SECONDS = 2 -- that a chart shows after the longest fault has ended
+local BAND_TOLERANCE = 0.25 -- of a percentile; operations that are further from it on average do not explain it
 local BAND_TITLES = { p50 = "All operations at the median", write = "Writes at their median",
   read = "Reads at their median", p99 = "All operations at the p99" }
 
 local breakdown = {}
 
-local function region_bars(c, region, operation)
-  local bars = list.map(c.targets, function(t, number)
-    local p50 = figure.of(t, { metric = "latency_p50", operation = operation, region = region })
-    local p99 = figure.of(t, { metric = "latency_p99", operation = operation, region = region })
-    return p50.runs > 0 and { name = t.name, value = p50.median, low = p50.median, high = p99.median, colour = number,
-      text = figure.text(p50) .. " / " .. figure.text(p99) }
-  end)
+-- Divides a percentile into parts that add up to it, or returns nil. The band is "p50", "p99", "write" or "read". The
+-- proportions are those of the one or two runs that give the median, since other runs may have had another leader.
+local function parts_of(target, band)
+  local row = (band == "p50" or band == "p99") and "latency_" .. band or { metric = "latency_p50", operation = band }
+  local sorted = list.sorted(figure.by_run(target, row), function(one) return one.value end)
+  local middle = list.slice(sorted, (#sorted + 1) // 2, #sorted // 2 + 1)
+  local ms = parts.mean(list.map(middle, function(one) return one.run.parts_ms[band] end))
+  local ratio = ms and parts.sum(ms) / figure.median(target, row)
+  if not (ms and math.abs(ratio - 1) <= BAND_TOLERANCE) then return nil end
 
-  local quorum = { metric = "quorum_round_trip", region = region }
-  local distances = list.groups(figure.measured(c.targets, quorum), function(t) return figure.median(t, quorum) end)
-  for _, same in ipairs(distances) do
-    table.insert(bars, { name = "nearest majority" .. (distances[2] and " of " .. figure.names(same) or ""),
-      value = same.key, high = same.key, text = text.figure(same.key) })
-  end
-  return bars
-end
-
--- After figure 4 of Moraru, Andersen and Kaminsky (SOSP 2013). All bars have the same scale.
-function breakdown.regions(c)
-  local regions = figure.regions(c.targets)
-  local kinds = list.map(figure.by_kind(c.targets) and { "write", "read" } or { "operation" }, function(kind)
-    return list.map(regions, function(region)
-      return { title = ("%ss from %s"):format(text.capital(kind), region),
-        bars = region_bars(c, region, kind ~= "operation" and kind or nil) }
-    end)
-  end)
-  if not regions[1] then return nil end
-
-  local bars = list.flat(list.pluck(list.flat(kinds), "bars"))
-  local function greatest(key) return select(3, list.spread(list.pluck(bars, key))) end
-  local most = math.min(greatest "high", 2 * greatest "value") -- a p99 of seconds must not hide the medians
-  local function card(one) return html.div { html.h3(one.title), chart.bars(one.bars, most) } end
-  return page.section {
-    id = "regions", title = "Latency by region", note = "ms: the bar is the median, and the line leads to the p99",
-    list.map(kinds, function(cards) return html.div { class = "cards", list.map(cards, card) } end),
-    page.notes { "The grey bar is the round trip from the region to the nearest majority of the nodes." },
-    page.notes(text.explain_marks(table.concat(list.pluck(bars, "text")))),
-  }
+  for key, value in pairs(ms) do ms[key] = value / ratio end
+  return ms, figure.of(target, row)
 end
 
 local function bands_of(targets)
-  local bands = figure.by_kind(targets) and { "write", "read", "p50", "p99" } or { "p50", "p99" }
+  local function has(operation) return figure.row(targets, { metric = "latency_p50", operation = operation }) end
+  local bands = has "write" and has "read" and { "write", "read", "p50", "p99" } or { "p50", "p99" }
   return list.map(bands, function(band)
     local bars = list.map(targets, function(t)
-      local ms, whole = figure.parts(t, band)
+      local ms, whole = parts_of(t, band)
       return ms and { name = t.name, ms = ms, sum = whole.median }
     end)
     return bars[1] and { title = BAND_TITLES[band], bars = bars }
@@ -103,8 +79,8 @@ local function around_charts(c, faults, number)
     end)
     local points = list.flat(list.pluck(series, "points"))
     return points[1] and {
-      name = ("compare_fault%d_%s"):format(number, metric), series = series, bands = true,
-      title = { html.value(faults.key), i == 1 and ": answers per second" or ": mean latency" },
+      name = ("compare_fault%d_%s"):format(number, metric), id = i == 1 and "fault" .. number, series = series, bands = true,
+      fault = faults.key, title = { html.value(faults.key), i == 1 and ": answers per second" or ": mean latency" },
       shades = { { from = 0, to = usual, colour = "fail", opacity = 0.1 } },
       x = axis.of(list.pluck(points, "x"), { log = false, format = axis.seconds }),
       y = axis.of(list.flat { list.pluck(points, "low"), list.pluck(points, "high") },

@@ -1,25 +1,26 @@
--- The method of a comparison, in sentences: the settings that the targets share and those that differ, what their
--- leader is, and whether they all got the same faults and the same load. All runs must be done.
-local figure = require "reports.compare.figure"
+-- How the targets of a comparison differ, as footnotes of its table; and its method, in sentences.
+local figure = require "reports.table.figure"
 local list = require "reports.list"
 local text = require "reports.text"
 
 local SAME_TIME_MS = 50 -- faults in real time are never exactly on time
-local CLIENTS_MAX = 4096 -- of a scenario
+local SLOW_START_MS = 2000 -- a first election usually takes less
+local READS = { log = "reads through its log", index = "reads with ReadIndex", lease = "reads under a lease",
+  ["local"] = "reads locally" }
 local SETTINGS = {
   { name = "nodes", phrase = "%s nodes" },
   { name = "clients", phrase = "%s clients" },
   { name = "latency", phrase = "one-way delays of %s for nodes and clients" },
   { name = "sync", phrase = "syncs of %s" },
-  { name = "election_timeout", phrase = "election timeout %s" },
-  { name = "heartbeat", phrase = "heartbeat %s" },
+  { name = "election_timeout", phrase = "election timeout %s", is_of_rows = true },
+  { name = "heartbeat", phrase = "heartbeat %s", is_of_rows = true },
   { name = "client_timeout", phrase = "clients that wait %s for a node" },
-  { name = "reads", phrase = "read mode %s" },
+  { name = "reads", phrase = "read mode %s", is_of_rows = true },
 }
 
 local method = {}
 
-local function setting_of(target, name) return target.runs[1].settings[name] end
+local function setting_of(target, name) return (target.runs[1].settings or {})[name] end
 
 -- Returns the value of a setting; or "0.3 s for raft, 1 s for etcd" and true, if the targets that have it differ.
 function method.setting(targets, name)
@@ -36,35 +37,19 @@ local function name_for(target, name)
 end
 
 -- Says how the targets differ in a setting, by the name that --set takes. Returns nil if they do not differ.
-function method.difference(targets, name)
+local function difference(targets, name)
   if not select(2, method.setting(targets, name)) then return nil end
   return table.concat(list.map(list.groups(targets, function(t) return name_for(t, name) end), function(same)
     local value, differs = method.setting(same, name)
-    return ("The setting `%s` is %s."):format(same.key, differs and value or value .. " for " .. figure.names(same))
+    return ("The setting %s is %s."):format(same.key, differs and value or value .. " for " .. figure.names(same))
   end), " ")
-end
-
--- States the threshold of some comparisons, such as the points of a sweep.
-function method.threshold(comparisons)
-  local least, _, most = list.spread(list.pluck(comparisons, "late_after_ms"))
-  local is_guess = list.has(list.pluck(comparisons, "late_after_source"), "guessed")
-  return most > 0 and ("An answer is late, and a wait is an outage, after %s ms (--set late_after).%s"):format(
-    (least == most and "%g" or "%g to %g"):format(least, most),
-    is_guess and " That is a guess, because too few answers preceded the first fault or surge." or "")
 end
 
 -- Says where targets differ from their papers.
 function method.remarks(targets)
-  return list.map(list.groups(targets, function(t) return t.runs[1].remark end), function(group)
+  return list.map(list.groups(targets, function(t) return t.runs[1].remark or "" end), function(group)
     return group.key ~= "" and ("Unlike its paper, %s %s."):format(group[1].name, group.key)
   end)
-end
-
--- Says how to get enough clients. Some of the targets must have had too few.
-function method.advise_clients(targets)
-  local needed = figure.clients_needed(targets)
-  if needed > CLIENTS_MAX then return "This rate needs more clients than a run can have, so lower it." end
-  return ("Use --set clients=%d, or a lower rate if the system is saturated."):format(needed)
 end
 
 local function has_same_faults(a, b)
@@ -84,43 +69,80 @@ local function count_unequal_seeds(c, is_same)
   end)
 end
 
-local function describe_faults(c)
-  local unequal, leader = count_unequal_seeds(c, has_same_faults), method.setting(c.targets, "leader")
-  local sentence = unequal == 0 and "All targets get the same faults at the same times."
-    or ("The faults differ between the targets in %d of %s, since they depend on the state of the cluster.")
-      :format(unequal, text.plural(#c.targets[1].runs, "seed"))
-  return { sentence .. (leader and " The leader is " .. leader .. "." or ""), is_caveat = unequal > 0 }
-end
-
--- For a comparison in simulated time of bundled protocols with other targets.
-function method.kinds(targets)
+local function describe_kinds(targets)
   local programs = list.filter(targets, function(t) return t.runs[1].third_party end)
-  return ("The simulator runs %s as whole programs over TCP, and %s without a kernel or TCP. That may explain a part "
-    .. "of the latency; messages, bytes and CPU time are not comparable.")
-    :format(figure.names(programs), figure.names(list.without(targets, programs)))
+  return ("The simulator runs %s as whole programs over TCP, and %s without. That may explain a part of the latency; "
+    .. "messages, bytes and CPU time are not comparable."):format(figure.names(programs),
+      figure.names(list.without(targets, programs)))
 end
 
--- Returns paragraphs. Each is { text }, with `is_caveat` if a reader of the figures must know it.
-function method.describe(c, conditions)
-  local shared, differing = {}, {}
-  for _, setting in ipairs(SETTINGS) do
-    local value, differs = method.setting(c.targets, setting.name)
-    if differs then
-      table.insert(differing, method.difference(c.targets, setting.name))
-    elseif not list.find(c.targets, function(t) return not setting_of(t, setting.name) end) then
-      table.insert(shared, setting.phrase:format(value))
-    end
-  end
-  local load = "The load differs between the targets: a closed loop or their settings make operations due at different "
-    .. "times."
+local function is_complete(c)
+  return not list.find(c.targets, function(t) return figure.runs_done(t) < c.seeds_count end)
+end
+
+-- Returns the footnotes of a whole table.
+function method.caveats(c)
+  if not is_complete(c) then return {} end
+  local unequal, conditions = count_unequal_seeds(c, has_same_faults), figure.conditions(c)
   return list.present(list.flat {
-    { #shared > 0 and { "Method: " .. table.concat(shared, ", ") .. "." } },
-    list.map(differing, function(sentence) return { sentence, is_caveat = true } end),
-    list.map(method.remarks(c.targets), function(remark) return { remark } end),
-    { conditions.mixed and { method.kinds(c.targets), is_caveat = true } },
-    { conditions.faults and describe_faults(c) },
-    { count_unequal_seeds(c, has_same_load) > 0 and { load, is_caveat = true } },
-    { conditions.closed_loop and { text.CLOSED_LOOP_NOTE, is_caveat = true } },
+    list.map(SETTINGS, function(s) return not s.is_of_rows and difference(c.targets, s.name) end),
+    { conditions.mixed and describe_kinds(c.targets) },
+    { unequal > 0 and ("The faults differ between the targets in %d of %s, since they depend on the state of the "
+      .. "cluster."):format(unequal, text.plural(c.seeds_count, "seed")) },
+    { not conditions.closed_loop and count_unequal_seeds(c, has_same_load) > 0
+      and "The load differs between the targets, because of their settings." },
+  })
+end
+
+-- The leader's region can change a latency more than the protocol does.
+local function describe_leader(t)
+  local regions = list.groups(list.pluck(t.runs, "leader_region"), tostring)
+  local counts = list.map(regions, function(same) return ("%s (%s)"):format(same.key, text.plural(#same, "seed")) end)
+  return regions[1] and ("The leader of %s was in %s."):format(t.name, regions[2] and text.list(counts) or regions[1].key)
+end
+
+local function describe_slow_start(targets)
+  local quickest = figure.sorted(targets, { metric = "first_answer" })[1]
+  local slow = list.filter(quickest and targets, function(t)
+    return figure.median(t, "first_answer") > figure.median(quickest, "first_answer") + SLOW_START_MS
+  end)
+  return slow[1] and ("This leaves out the start, in which %s answers over %d s earlier than %s.")
+    :format(quickest.name, SLOW_START_MS // 1000, figure.names(slow))
+end
+
+-- Returns the footnotes of the latencies without a fault.
+function method.latency_caveats(targets)
+  return list.flat { targets[2] and method.remarks(targets) or {}, list.map(targets, describe_leader),
+    { describe_slow_start(targets) } }
+end
+
+function method.row_caveats(targets, row)
+  if row.metric == "failover_median" or row.metric == "longest_outage" then
+    return { difference(targets, "election_timeout") }
+  end
+  local modes = list.groups(list.filter(row.operation == "read" and targets, function(t)
+    return setting_of(t, "reads")
+  end), function(t) return setting_of(t, "reads") end)
+  return { modes[2] and table.concat(list.map(modes, function(same)
+    return figure.names(same) .. " " .. READS[same.key]:gsub("^reads", same[2] and "read" or "reads")
+  end), "; ") .. "." }
+end
+
+-- Returns sentences on what the targets share, and on the settings of single rows.
+function method.describe(c)
+  if not is_complete(c) then return {} end
+  local shared = list.map(SETTINGS, function(setting)
+    local value, differs = method.setting(c.targets, setting.name)
+    local is_shared = not differs and not list.find(c.targets, function(t) return not setting_of(t, setting.name) end)
+    return is_shared and setting.phrase:format(value)
+  end)
+  local has_faults, leader = figure.conditions(c).faults, method.setting(c.targets, "leader")
+  return list.present(list.flat {
+    { shared[1] ~= nil and "Method: " .. table.concat(shared, ", ") .. "." },
+    list.map(SETTINGS, function(s) return s.is_of_rows and difference(c.targets, s.name) end),
+    { has_faults and count_unequal_seeds(c, has_same_faults) == 0 and "All targets get the same faults at the same times." },
+    { has_faults and "The leader is " .. leader .. "." },
+    { "The metrics leave out the start of each run." },
   })
 end
 

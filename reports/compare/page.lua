@@ -1,16 +1,16 @@
 -- The page of a comparison, and the parts that the pages of sweeps and tradeoffs share with it.
 local axis = require "reports.axis"
 local chart = require "reports.chart"
-local answer = require "reports.compare.answer"
 local breakdown = require "reports.compare.breakdown"
-local claim = require "reports.compare.claim"
-local figure = require "reports.compare.figure"
+local method = require "reports.compare.method"
+local result = require "reports.compare.result"
 local terminal = require "reports.compare.terminal"
 local gnuplot = require "reports.gnuplot"
 local html = require "reports.html"
 local list = require "reports.list"
 local page = require "reports.page"
-local text = require "reports.text"
+local figure = require "reports.table.figure"
+local show = require "reports.table.show"
 
 local RUNS_SHOWN_MAX = 50
 local TIMES_MAX = 600 -- points of one target in the chart of faults
@@ -18,11 +18,14 @@ local LEAST_TIME_MS = 1
 
 local compare = {}
 
-function compare.runs_table(runs)
+-- A stored run lies beside the page.
+local function seed_link(run) return run.run and html.a { href = run.run .. "/report.html", run.seed } or run.seed end
+
+local function runs_table(runs)
   local columns = { { "target", class = "k" }, { "seed", class = "r" }, { "", class = "t" }, "reason and command" }
   local rows = list.map(list.slice(runs, 1, RUNS_SHOWN_MAX), function(run)
     local chip = run.verdict == "none" and page.chip("unknown", "no run") or page.chip(run.verdict)
-    return { run.target, run.seed, chip, { run.why, html.br {}, html.code(run.replay) } }
+    return { run.target, seed_link(run), chip, { run.why, html.br {}, html.code(run.replay) } }
   end)
   local more = #runs > #rows and ("And %d more."):format(#runs - #rows)
   return html.div { class = "stacked", page.table(columns, rows), page.notes { more } }
@@ -34,7 +37,7 @@ function compare.runs_section(comparisons)
   local most = comparisons[1].simulated_time and math.max(1, RUNS_SHOWN_MAX // #targets) or math.maxinteger
   local rows = list.flat(list.map(targets, function(t)
     return list.map(list.slice(t.runs, 1, most), function(run)
-      return { t.name, run.seed, html.code(terminal.opening_command(run)) }
+      return { t.name, seed_link(run), html.code(terminal.opening_command(run)) }
     end)
   end))
   return page.folded {
@@ -46,44 +49,20 @@ end
 
 -- Like page.render, but adds the seeds and the verdict of the comparisons, and lists their runs that are not valid.
 function compare.render(comparisons, p)
-  local failed, _, count, left = figure.failed_runs(comparisons)
+  local failed, slow, _, left = figure.failed_runs(comparisons)
   table.insert(p.about, ("seeds %d to %d"):format(table.unpack(comparisons[1].seeds)))
-  table.insert(p.about, text.plural(count, failed[1] and "run" or "checked run"))
-  table.insert(p.about, left > 0 and "interrupted" or nil)
+  p.lead = result.verdicts(comparisons) .. "."
   if failed[1] then
     p.verdict = list.has(list.pluck(failed, "verdict"), "invalid") and "invalid" or "unknown"
-    p.headline = ("%d of %d runs are not valid"):format(#failed, count)
-    p.lead = "This is not a fair comparison: the metrics of these runs are not comparable."
-    table.insert(p, 1, page.section { id = "faulty", class = p.verdict, compare.runs_table(failed) })
+    p.lead = p.lead .. " This is not a fair comparison: the metrics of these runs are not comparable."
+    table.insert(p, 1, page.section { id = "faulty", class = p.verdict, runs_table(failed) })
   elseif left > 0 then
-    p.verdict, p.lead = "unknown", "The metrics are incomplete."
-    p.headline = ("Interrupted after %s of %s"):format(text.count(count), text.plural(count + left, "run"))
+    p.verdict, p.lead = "unknown", p.lead .. " The metrics are incomplete."
+  elseif slow[1] and not comparisons[1].parameters then
+    p.verdict, p.badge = "invalid", "limit missed"
   end
+  if slow[1] then table.insert(p, 2, page.folded { id = "slow", title = "The runs that did not meet a limit", runs_table(slow) }) end
   return page.render(p)
-end
-
-function compare.columns(first, targets)
-  return { { first, class = "k" }, table.unpack(list.map(targets, function(t) return { t.name, class = "r" } end)) }
-end
-
-local function greatest(targets, row)
-  return select(3, list.spread(list.pluck(figure.all(targets, row), "max"))) or 0
-end
-
-local function card(c, topic, previous, a)
-  local row, made = topic.row, topic.claim
-  local bars = list.map(figure.measured(c.targets, row), function(t)
-    local f = figure.of(t, row)
-    local marked = made and list.has(made.ranking.best, t)
-    return { name = t.name, value = f.median, low = f.min, high = f.max, text = figure.text(f), marked = marked }
-  end)
-  local causes = made and list.slice(made.causes, made == a.main and 2 or 1)
-  return html.div {
-    html.h3(row.fault and row.label or text.capital(row.label)),
-    chart.bars(bars, greatest(c.targets, row)),
-    made and made ~= a.main and page.notes(claim.new_caveats(made, previous and previous.claim)),
-    made and causes[1] and page.more(page.notes(causes)),
-  }
 end
 
 local function latency_chart(c)
@@ -146,35 +125,9 @@ local function recovery_chart(c)
   }
 end
 
--- Returns a table of the figures whose keys are not among `shown`.
-function compare.other_figures(c, shown)
-  local rows, zeros = {}, {}
-  for _, row in ipairs(c.targets[1].figures) do
-    local cells = list.map(c.targets, function(t)
-      local f = figure.of(t, row)
-      local range = f.min ~= f.max
-        and { html.br {}, html.small { figure.number(f.min, f), "–", figure.number(f.max, f) } }
-      return { figure.text(f), range }
-    end)
-    if greatest(c.targets, row) == 0 then
-      table.insert(zeros, row.label)
-    elseif not list.has(shown, figure.key(row)) then
-      table.insert(rows, { row.label, table.unpack(cells) })
-    end
-  end
-  return {
-    page.table(compare.columns("", c.targets), rows),
-    page.notes(figure.explain_marks(list.pluck(c.targets, "figures"))),
-    page.notes { zeros[1] and "Always 0: " .. table.concat(zeros, "; ") .. "." },
-  }
-end
-
-local function method(c, a)
+local function method_section(c)
   return page.folded {
-    id = "method", title = "How this was measured",
-    html.p(c.doc),
-    list.map(a.method, function(paragraph) return not paragraph.is_caveat and html.p(paragraph[1]) end),
-    html.p "The metrics leave out the start of each run.",
+    id = "method", title = "How this was measured", html.p(c.doc), list.map(method.describe(c), html.p),
     (c.simulated_time or c.agreement) and html.p("In the simulator, messages and bytes are those of the protocol. CPU "
       .. "time is that of the whole simulator, including clients, network and invariants; it is the only metric that "
       .. "changes when you repeat the runs."),
@@ -183,47 +136,41 @@ local function method(c, a)
   }
 end
 
-local function worlds(c)
-  local heads, rows = terminal.agreement(c)
-  return page.table(list.map(heads, function(head, i) return { head, class = i < 3 and "k" or "r" } end), rows)
+-- A block of faults leads to the charts around its kind, and any other block of latencies to their distribution.
+local function link_charts(t, around)
+  for _, block in ipairs(list.filter(t.blocks, function(b) return b.source and b.source.kind ~= "limits" end)) do
+    local name = block.source.name
+    local own = list.find(around, function(one) return one.id and name:match "^[^,]*" == one.fault end)
+    block.link = own and "#" .. own.id or block.source.kind == "fault" and "#faults" or "#latency"
+    for _, row in ipairs(block.rows) do row.link = block.link end
+  end
 end
 
 -- Also saves the charts in c.folder.
 function compare.write(c)
-  local a = answer.of(c)
-  local function is_regional_latency(topic) return topic.row.region and topic.row.metric == "latency_p50" end
-  local topics = list.filter(not c.agreement and a.topics, function(topic) return not is_regional_latency(topic) end)
-  local begins_with_regions = not c.agreement and a.topics[1] and is_regional_latency(a.topics[1])
+  local r = result.of(c, "Bold type")
   local latency, throughput, recovery = latency_chart(c), throughput_charts(c), recovery_chart(c)
-  local shown = list.map(topics, function(topic) return figure.all(c.targets, topic.row) end)
-  local notes = list.flat { figure.explain_marks(shown), answer.caveats(a), a.notes, list.pluck(c.notes, "line") }
-  local time_went, around, saved = breakdown.parts(c.targets), breakdown.faults(c)
-  saved = latency and list.flat { list.present { latency, recovery }, throughput, saved } or {}
-  local lead = a.main
-    and list.flat { { a.main.row.fault and a.threshold or a.main.causes[1] }, a.main.caveats } or {}
-  local remedies = list.map(a.remedies, function(r)
-    return { page.notes { r.purpose }, page.command("Run", r.command) }
+  local time_went, around, around_charts = breakdown.parts(c.targets), breakdown.faults(c)
+  local saved = latency and list.flat { list.present { latency, recovery }, throughput, around_charts } or {}
+  local remedies = list.map(r.remedies, function(remedy)
+    return { page.notes { remedy.purpose }, page.command("Run", remedy.command) }
   end)
+  link_charts(r.tables[1], around_charts)
   return compare.render({ c }, {
     kind = "comparison",
     about = { c.scenario, c.world:gsub(",", " and ") .. (c.agreement and " worlds" or " world") },
-    headline = a.main and a.main.headline or a.summary:gsub("%.$", ""),
-    lead = lead[1] and table.concat(lead, " "),
+    headline = ("%s on %s"):format(c.scenario, figure.names(c.targets)),
     command = c.again,
-    begins_with_regions and breakdown.regions(c),
     page.section {
-      id = "glance", title = "At a glance",
-      note = c.agreement and "medians" or "medians, with winners in bold; thin lines span all runs",
-      c.agreement and worlds(c),
-      html.div { class = "cards", list.map(topics, function(topic, i) return card(c, topic, topics[i - 1], a) end) },
-      #notes + #remedies > 0 and html.aside { page.notes(list.without(notes, lead)), remedies },
+      id = "glance", show.html(r.tables, r.legend),
+      #(c.notes or {}) + #remedies > 0 and html.aside { page.notes(list.pluck(c.notes, "line")), remedies },
     },
     around,
-    not begins_with_regions and breakdown.regions(c),
-    time_went and page.section { id = "parts", title = "Where the time went", note = "ms", time_went },
     latency and page.section {
-      title = "Latency", note = "the fraction of the operations that took at most this time", chart.grid { latency },
+      id = "latency", title = "Latency", note = "the fraction of the operations that took at most this time",
+      chart.grid { latency },
     },
+    time_went and page.section { id = "parts", title = "Where the time went", note = "ms", time_went },
     page.folded {
       title = "Throughput over time",
       note = "ops/s: the median and the range of the runs; the darker the shade, the more runs had a fault",
@@ -236,11 +183,10 @@ function compare.write(c)
         .. "its end until throughput reaches half its normal level. Times below 1 ms are drawn at 1 ms." },
     },
     page.folded {
-      id = "figures", title = "Other metrics", note = "the median of the runs, and their range",
-      compare.other_figures(c, list.map(topics, function(topic) return figure.key(topic.row) end)),
+      id = "figures", title = "All metrics", note = "of whole runs", show.html { terminal.whole_runs(c.targets) },
     },
     compare.runs_section { c },
-    method(c, a),
+    method_section(c),
   }), gnuplot.save_charts(c.folder, saved)
 end
 

@@ -1,16 +1,19 @@
--- The page of a sweep: latency against throughput or the figures that change most, and the others on request.
+-- The page of a sweep: its tables, their curves, and the other figures on request.
 local axis = require "reports.axis"
 local chart = require "reports.chart"
-local figure = require "reports.compare.figure"
+local figure = require "reports.table.figure"
 local compare = require "reports.compare.page"
 local sweep = require "reports.compare.sweep"
 local gnuplot = require "reports.gnuplot"
 local html = require "reports.html"
 local list = require "reports.list"
 local page = require "reports.page"
+local layout = require "reports.table.layout"
+local show = require "reports.table.show"
 local text = require "reports.text"
 
 local OWN_TICKS_MAX = 8
+local KEY_METRICS = { "throughput", "latency_p50", "latency_p99", "failover_median", "messages_per_op" } -- always saved
 local TIMES = { "latency", "jitter", "sync", "heartbeat", "time", "start" } -- and the timeouts and costs
 
 local sweep_page = {}
@@ -53,13 +56,13 @@ end
 -- Returns a chart for each panel. They have the same axes, so that they can be compared by eye.
 local function charts_of(s, row, against_throughput)
   local name = "sweep_" .. row.metric .. (against_throughput and "_throughput" or "")
-  if row.operation or row.region or row.fault then name = name .. "_row" .. row.number end
+  if row.id or row.operation or row.region or row.fault then name = name .. "_row" .. row.number end
   local panels = sweep.panels(s)
   local charts = list.map(panels, function(panel, number)
     return {
       name = panels[2] and name .. "_" .. number or name, title = text.capital(row.label), note = panel.key,
       series = list.map(panel[1].targets, function(_, t) return series_of(s, panel, t, row, against_throughput) end),
-      bands = true, markers = true,
+      bands = true, markers = true, id = row.id and number == 1 and "row" .. row.number,
     }
   end)
   local points = list.flat(list.pluck(list.flat(list.pluck(charts, "series")), "points"))
@@ -71,19 +74,16 @@ local function charts_of(s, row, against_throughput)
   return charts
 end
 
--- Returns the charts of the figures that vary, and a text for each figure that does not.
-local function other_charts(s, shown)
-  local targets, charts, constants = list.flat(list.pluck(s.points, "targets")), {}, {}
-  for _, row in ipairs(list.without(sweep.rows(s), shown)) do
+-- Returns the charts of the figures of whole runs that vary.
+local function other_charts(s)
+  local targets = list.flat(list.pluck(s.points, "targets"))
+  return list.flat(list.map(sweep.rows(s), function(row)
     local least, _, most = list.spread(list.flat(list.map(targets, function(t) return figure.of(t, row).values end)))
-    local is_overall = not row.operation and not row.region
-    if is_overall and least == most then
-      table.insert(constants, row.label .. ": " .. text.figure(least))
-    elseif is_overall or row.metric == "latency_p50" and not (row.operation and row.region) then
-      table.insert(charts, charts_of(s, row))
+    if row.operation or row.region then
+      return row.metric == "latency_p50" and not (row.operation and row.region) and charts_of(s, row)
     end
-  end
-  return list.flat(charts), constants
+    return (least ~= most or list.has(KEY_METRICS, row.metric)) and charts_of(s, row)
+  end))
 end
 
 local function explain_marks(s)
@@ -100,58 +100,53 @@ local function explain_marks(s)
   }, " ")
 end
 
-local function tables(s)
-  local cited = list.flat { list.pluck(sweep.leading(s), "row"), list.filter(sweep.rows(s), function(row)
-    return s.curves[1] and list.has({ "busiest_node", "busiest_link", "busiest_disk", "fast_path" }, row.metric)
-  end) }
-  local rows = list.pluck(list.groups(list.flat { sweep.key_rows(s), cited }, figure.key), 1)
-  local all = list.map(rows, function(row)
-    return list.map(sweep.panels(s), function(panel)
-      local columns = compare.columns(s.sweep[1], panel[1].targets)
-      return { html.h3 { row.label, html.small(panel.key) }, page.table(columns, sweep.cells(panel, row)) }
-    end)
+-- Returns a chart for each row of the tables, and links the rows to them.
+local function table_charts(s, tables)
+  local sides, numbers = list.flat(list.map(sweep.panels(s), function(panel) return sweep.sides(s, panel) end)), {}
+  local charts = list.map(list.flat(list.pluck(layout.shown(sides), "rows")), function(row, number)
+    local label = ("%s: %s"):format(layout.title(row), layout.label(row, sides))
+    numbers[figure.key(row)] = number
+    return charts_of(s, setmetatable({ number = number, label = label }, { __index = row }))
   end)
-  return { all, page.notes(sweep.notes(s, rows)) }
+  for _, row in ipairs(list.flat(list.pluck(list.flat(list.pluck(tables, "blocks")), "rows"))) do
+    local number = row.source and row.source.id and numbers[figure.key(row.source)]
+    row.link = number and "#row" .. number
+  end
+  charts = list.flat(charts)
+  for _, one in ipairs(charts) do one.y.label = nil end
+  return charts
 end
 
--- Also saves the charts in s.folder.
+-- Also saves the charts of whole runs in s.folder. Values that are not numbers have only the bars of the table.
 function sweep_page.write(s)
   for number, row in ipairs(sweep.rows(s)) do row.number = number - 1 end
-  local is_load = s.curves[1] ~= nil
-  local rows = is_load and list.filter(sweep.key_rows(s), function(row) return row.metric:find "^latency" end)
-    or list.pluck(sweep.leading(s), "row")
-  if not rows[1] then rows = list.slice(sweep.key_rows(s), 1, 3) end
-  local main = list.flat(list.map(rows, function(row) return charts_of(s, row, is_load) end))
-  local others, constants = other_charts(s, is_load and {} or rows)
-  local headline, cause = sweep.answer(s)
-  local _, slow = figure.failed_runs(s.points)
+  local tables, legend = sweep.result(s, "Bold type")
+  local is_numeric, others = math.type(s.points[1].parameters[s.sweep[1]]), other_charts(s)
+  local loads = list.flat(list.map(s.curves[1] and { "latency_p50", "latency_p99" }, function(metric)
+    local row = figure.row(list.flat(list.pluck(s.points, "targets")), metric)
+    return row and charts_of(s, row, true)
+  end))
   return compare.render(s.points, {
     kind = "sweep of " .. text.list(s.sweep),
     about = { s.scenario, s.points[1].world .. " world" },
-    headline = headline,
-    lead = cause,
+    headline = ("%s on %s, by %s"):format(s.scenario, figure.names(s.points[1].targets), text.list(s.sweep)),
     command = s.again,
-    page.section {
-      id = "main", title = is_load and "Latency against throughput" or "The main metrics",
-      chart.grid(main, "cards fitted"), list.map(sweep.knees(s), html.p),
-      html.aside { page.notes { explain_marks(s) }, page.notes(list.pluck(s.notes, "line")) },
+    page.section { id = "glance", show.html(tables, legend), page.notes(list.pluck(s.notes, "line")) },
+    is_numeric and page.section {
+      id = "main", title = "Curves", chart.grid(loads, "cards fitted"), chart.grid(table_charts(s, tables), "cards small"),
+      page.notes { explain_marks(s) },
     },
     page.folded {
-      id = "curves", title = "Other metrics", note = "against " .. s.sweep[1], chart.grid(others, "cards small"),
-      page.notes { constants[1] and "The same in all runs that have them: " .. table.concat(constants, "; ") .. "." },
+      id = "figures", title = "All metrics", note = "of whole runs", is_numeric and chart.grid(others, "cards small"),
+      show.html(sweep.whole_runs(s)),
     },
-    page.folded { id = "figures", title = "Tables", tables(s) },
     compare.runs_section(s.points),
-    #slow > 0 and page.folded {
-      id = "slow", title = text.plural(#slow, "run") .. " missed the scenario's limits on speed",
-      note = "they are points of the curves; their other checks passed", compare.runs_table(slow),
-    },
     page.folded {
       id = "method", title = "How this was measured", html.p(s.points[1].doc), html.p(s.method),
       html.p("This page's directory has all metrics in compare.csv and compare.json, and each chart as sweep_*.svg "
         .. "with its data and its gnuplot script."),
     },
-  }), gnuplot.save_charts(s.folder, list.flat { main, others })
+  }), gnuplot.save_charts(s.folder, list.flat { loads, others })
 end
 
 return sweep_page

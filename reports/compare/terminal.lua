@@ -1,127 +1,65 @@
 -- A comparison as text for a terminal, and as CSV.
 local native = require "native"
-local answer = require "reports.compare.answer"
 local breakdown = require "reports.compare.breakdown"
-local figure = require "reports.compare.figure"
+local method = require "reports.compare.method"
+local result = require "reports.compare.result"
 local list = require "reports.list"
+local figure = require "reports.table.figure"
+local layout = require "reports.table.layout"
+local show = require "reports.table.show"
 local text = require "reports.text"
 
 local FAILED_SHOWN_MAX, FAILED_ON_SCREEN = 10, 3
-local SCREEN_LINES = 26 -- of 30; the heading and the path of the page take the others
-local ROWS_MIN = 4
 local UNFAIR = "\nNOT A FAIR COMPARISON: %d of %d runs are not valid."
-local SLOW = [[
-
-note     %s missed the scenario's limits on speed, which a sweep allows. The first:
-         %s
-         %s]]
 
 local terminal = {}
 
--- "19 valid, 1 invalid"
-function terminal.verdicts(target)
-  local v, left = target.verdicts, #list.pluck(target.runs, "interrupted")
-  local kinds = { { v.valid, "valid" }, { v.invalid, "invalid" }, { v.unknown, "unknown" }, { v.none - left, "broken" },
-    { left, "not run" } }
-  local counts = list.map(kinds, function(kind) return kind[1] > 0 and table.concat(kind, " ") end)
-  return counts[1] and table.concat(counts, ", ") or "no run"
-end
-
-local function with_range(f)
-  return figure.text(f)
-    .. (f.min == f.max and "" or ("  %s..%s"):format(figure.number(f.min, f), figure.number(f.max, f)))
-end
-
-local function figures_table(c, rows, cell, pad)
-  local lines = { { "", table.unpack(list.pluck(c.targets, "name")) } }
-  local shown = {}
-  table.insert(lines, { "runs", table.unpack(list.map(c.targets, terminal.verdicts)) })
-  for _, row in ipairs(rows) do
-    local figures = figure.all(c.targets, row)
-    table.insert(lines, { text.one_line(row.label), table.unpack(list.map(figures, cell)) })
-    table.insert(shown, figures)
-  end
-  return list.flat { text.table(lines, text.pad_right, pad), figure.explain_marks(shown) }
-end
-
--- Returns the heads and the rows of a table.
-function terminal.agreement(c)
-  local first, second = c.targets[1].world, c.targets[2].world
-  return { "", "", first, second, second .. "/" .. first, "" }, list.map(c.agreement.cells, function(cell)
-    return { cell.target, cell.label, text.figure(cell.medians[first]), text.figure(cell.medians[second]),
-      text.figure(cell.ratio), cell.agrees and "" or "differs" }
-  end)
-end
-
-local function agreement_table(c)
-  local heads, rows = terminal.agreement(c)
-  return text.table({ heads, table.unpack(rows) }, text.pad_right, text.pad_right)
+-- Returns a table of all metrics of the whole runs.
+function terminal.whole_runs(sides, rows)
+  local block = { rows = list.map(rows or sides[1].figures, function(row)
+    local shown = layout.row(row, sides, row.label)
+    for _, cell in ipairs(shown.cells) do cell.is_best = nil end
+    shown.notes = nil
+    return shown
+  end) }
+  return { corner = "whole runs", columns = layout.columns(sides), blocks = { block } }
 end
 
 -- A run in simulated time is not stored, but the same command repeats it exactly.
 function terminal.opening_command(run) return run.open or run.replay end
 
-local function opening_lines(c)
+local function opening_lines(c, targets)
   return { c.simulated_time and "To open a run with its report (any seed works):" or "To open the first runs:",
-    table.unpack(list.map(c.targets, function(t) return "  " .. terminal.opening_command(t.runs[1]) end)) }
+    table.unpack(list.map(targets, function(t) return "  " .. terminal.opening_command(t.runs[1]) end)) }
 end
 
 -- A command is never wrapped, so that it can be copied.
-local function remedy_lines(a)
-  return list.flat(list.map(a.remedies, function(r) return { r.purpose, "  " .. r.command } end))
+local function remedy_lines(r)
+  return list.flat(list.map(r.remedies, function(remedy) return { remedy.purpose, "  " .. remedy.command } end))
+end
+
+local function add_ranges(t)
+  for _, row in ipairs(list.flat(list.pluck(t.blocks, "rows"))) do
+    row.remark = row.remark or list.pluck(row.cells, "range")[1] and table.concat(list.map(row.cells, function(cell)
+      return cell.range or cell.text
+    end), " | ")
+  end
 end
 
 function terminal.whole(c)
-  local a = answer.of(c)
-  return text.lines(list.flat {
-    list.map(answer.paragraphs(a), text.wrap),
-    remedy_lines(a),
-    { "" },
-    c.agreement and list.flat { agreement_table(c), { "" } } or {},
-    { "each metric: median  minimum..maximum of all runs" },
-    figures_table(c, c.targets[1].figures, with_range, text.pad_right),
-    breakdown.parts_text(c.targets),
-    { "" },
-    opening_lines(c),
-  })
-end
-
--- The answer comes first, with what limits it. The table follows, and the next commands are last.
-local function brief_text(c, a, topics, opening)
-  local cut = c.agreement and 0 or #a.topics - #topics
-  local left_out = cut > 0 and (", without %s that did not fit"):format(text.plural(cut, "row")) or ""
-  return text.lines(list.flat {
-    list.map(list.flat { { a.summary }, answer.verdicts(a), a.notes, answer.caveats(a) }, text.wrap),
-    { "" },
-    c.agreement and agreement_table(c) or figures_table(c, list.pluck(topics, "row"), figure.text, text.pad_left),
-    { ("These are medians%s. --verbose prints the method, all causes, and all metrics."):format(left_out), "" },
-    remedy_lines(a),
-    opening,
-  }):gsub("\n\n$", "\n")
+  local r = result.of(c, "<")
+  table.insert(r.tables, terminal.whole_runs(c.targets))
+  list.map(r.tables, add_ranges)
+  table.insert(r.legend, c.seeds_count > 1 and "The range of each target's runs follows the medians.")
+  return text.lines(list.flat { { result.verdicts { c } .. "." }, list.map(method.describe(c), text.wrap),
+    show.text(r.tables, r.legend), breakdown.parts_text(c.targets), { "" }, remedy_lines(r), opening_lines(c, c.targets) })
 end
 
 function terminal.brief(c)
-  local a = answer.of(c)
-  return (brief_text(c, a, a.topics, opening_lines(c)))
-end
-
-local function count_lines(lines) return select(2, lines:gsub("\n", "")) end
-
--- Like `brief`, but leaves out what does not fit one screen: first the commands for all targets but one, and then the
--- rows that have no winner, from the last.
-function terminal.screen(c)
-  local a, problems = answer.of(c), terminal.main_problems(c)
-  local topics, opening = list.slice(a.topics, 1, #a.topics), opening_lines(c)
-  local function fits() return count_lines(brief_text(c, a, topics, opening) .. problems) <= SCREEN_LINES end
-
-  if figure.failed_runs({ c })[1] then opening = {} end -- the runs that failed come with their commands
-  if not fits() and c.simulated_time then opening = list.slice(opening, 1, 2) end
-  for _, kept_if in ipairs { "best", "claim" } do
-    for i = #topics, 1, -1 do
-      if not topics[i][kept_if] and #topics > ROWS_MIN and not fits() then table.remove(topics, i) end
-    end
-  end
-  return (brief_text(c, a, topics, opening))
+  local r, failed, slow = result.of(c, "<", true), figure.failed_runs { c }
+  local shown = c.simulated_time and { c.targets[1] } or c.targets
+  local commands = list.flat { remedy_lines(r), (failed[1] or slow[1]) and {} or opening_lines(c, shown) }
+  return text.lines(list.flat { { result.verdicts { c } .. "." }, show.text(r.tables, r.legend), { commands[1] ~= nil and "" }, commands })
 end
 
 -- Returns the notes and the runs that are not valid, of a comparison, a sweep or the tradeoffs. `choose` picks the
@@ -130,7 +68,10 @@ local function problems_text(root, choose, fit)
   local comparisons = root.points or root.comparisons or { root }
   local failed, slow, count = figure.failed_runs(comparisons)
   local lines = list.map(root.notes, function(note) return text.wrap("note     " .. note.line) end)
-  if slow[1] then table.insert(lines, SLOW:format(text.plural(#slow, "run"), slow[1].why, slow[1].replay)) end
+  if slow[1] then
+    table.insert(lines, ("\nThe first run that did not meet a limit%s:\n  %s"):format(root.points and ", which a sweep allows" or "",
+      slow[1].replay))
+  end
   if failed[1] then table.insert(lines, UNFAIR:format(#failed, count)) end
 
   local shown = choose(failed)

@@ -66,8 +66,8 @@ end
 function limits.lines(run)
   return list.map(run.limits, function(limit)
     local why = limit.verdict == "unknown" and limit.detail or limits.diagnosis(limit)
-    return ("%-8s %s: %s%s"):format(RESULTS[limit.verdict], limit.check, limits.sentence(limit),
-      why and "\n         " .. why:gsub("%c", " ") or "")
+    return text.wrap(("%-8s %s: %s"):format(RESULTS[limit.verdict], limit.check, limits.sentence(limit)))
+      .. (why and "\n" .. text.wrap("  " .. why:gsub("%c", " ")) or "")
   end)
 end
 

@@ -121,23 +121,8 @@ static uint32_t nodes_hit(const struct fault_record *f, uint32_t nodes) {
     return groups_find(f, (1u << nodes) - 1, groups) == 1 && groups[0].both_ways ? groups[0].senders : f->nodes;
 }
 
-/* A service's leader is the node elected last, unless it has stepped down or stopped. A sample at the fault's start
- * is its cause if it is an election, and otherwise its effect. */
 int fault_leader_hit(const struct history *h, const struct fault_record *f, uint32_t nodes, struct leaders_seen *seen) {
-    uint32_t leaders = seen->mask;
-    for (uint32_t i = seen->samples; i < h->samples_count; i++) {
-        const struct sample *s = &h->samples[i];
-        bool ends_role = s->kind == SAMPLE_ROLE || s->kind == SAMPLE_NODE_DOWN || s->kind == SAMPLE_NO_ANSWER;
-        ends_role &= s->node < nodes;
-        if (s->time_ns > f->start_ns) break;
-
-        if (ends_role && s->kind == SAMPLE_ROLE && s->role == ROLE_LEADER)
-            leaders = (leaders & ~node_siblings(s->node)) | 1u << s->node;
-        else if (ends_role && s->time_ns < f->start_ns)
-            leaders &= ~(1u << s->node);
-        if (s->time_ns < f->start_ns) *seen = (struct leaders_seen){i + 1, leaders};
-    }
-    leaders &= nodes_hit(f, nodes);
+    uint32_t leaders = leaders_before(h, f, seen) & nodes_hit(f, nodes);
     return leaders ? node_number((uint8_t)__builtin_ctz(leaders)) : 0;
 }
 

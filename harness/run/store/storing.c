@@ -144,6 +144,8 @@ static char *options_json(const struct runner *r) {
     json_t *load = load_json(r->scenario);
     if (load) json_object_set_new(root, "load", load);
     if (w->late_after_ns) json_object_set_new(root, "late_after_ns", json_integer((json_int_t)w->late_after_ns));
+    uint64_t limit_ns = scenario_latency_limit_ns(r->scenario);
+    if (limit_ns) json_object_set_new(root, "latency_limit_ns", json_integer((json_int_t)limit_ns));
     if (o->test_file) json_object_set_new(root, "test_file", json_text(o->test_file));
     if (o->fail_fast) json_object_set_new(root, "fail_fast", json_true());
     if (w->spares) json_object_set_new(root, "spares", json_integer(w->spares));

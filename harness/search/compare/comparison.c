@@ -355,20 +355,6 @@ static json_t *numbers_json(const double *numbers, size_t count) {
     return array;
 }
 
-/* Returns the median over the runs of a p50 of the requests that met a fault, or of those that met none; or NULL. */
-static json_t *partial_p50_json(const struct compare_row *row, const struct compared_target *t, bool with_faults) {
-    double *values_ms = xmalloc(t->runs_count * sizeof *values_ms);
-    uint32_t count = 0;
-    for (const struct compared_run *run = t->runs; row->permille == 500 && run < t->runs + t->runs_count; run++) {
-        const struct latency *l = run->done ? compare_latency(row, run->measured) : NULL;
-        uint64_t ns = !l ? 0 : with_faults ? l->faulty_p50_ns : l->calm_p50_ns;
-        if (ns) values_ms[count++] = (double)ns / 1e6;
-    }
-    json_t *median = count ? json_real(spread_of(values_ms, count).median) : NULL;
-    free(values_ms);
-    return median;
-}
-
 static json_t *spread_json(const struct compare_row *row, const struct compared_target *t) {
     struct spread s = compare_spread(row, t);
     json_t *o = figure_json(row);
@@ -381,10 +367,9 @@ static json_t *spread_json(const struct compare_row *row, const struct compared_
     const char *marks = compare_marks(row, t);
     if (*marks) json_object_set_new(o, "marks", json_string(marks));
     double *values = compare_values(row, t, &s.count);
-    json_t *more = json_pack("{s:o, s:b, s:o, s:o*, s:o*, s:o*, s:o*}", "label", result_text(compare_row_label(row)),
+    json_t *more = json_pack("{s:o, s:b, s:o, s:o*, s:o*}", "label", result_text(compare_row_label(row)),
                              "more_is_better", row->more_is_better, "values", numbers_json(values, s.count), "low",
-                             json_real(s.low), "high", json_real(s.high), "calm", partial_p50_json(row, t, false),
-                             "faulty", partial_p50_json(row, t, true));
+                             json_real(s.low), "high", json_real(s.high));
     free(values);
     return with_unprinted(o, more);
 }
@@ -477,10 +462,11 @@ static json_t *run_json(const struct compared_run *run, const struct pool_report
     json_object_set_new(o, "figures", figures);
     json_object_set_new(o, "faults", faults_json(m));
     json_object_set_new(o, "parts_ms", parts_json(m));
-    return with_unprinted(o, json_pack("{s:o, s:b, s:I, s:o*, s:o*, s:f}", "remark", json_text(m->remark),
-                                       "third_party", m->third_party, "schedule_hash", (json_int_t)m->schedule_hash,
-                                       "around", rows ? around_json(m) : NULL, "rates", rows ? rates_json(m) : NULL,
-                                       "bin_seconds", (double)m->bin_ns / 1e9));
+    return with_unprinted(o, json_pack("{s:b, s:b, s:f, s:o, s:b, s:I, s:o*, s:o*, s:f}", "only_speed", r->only_speed,
+                                       "has_roles", m->has_roles, "late_after_ms", (double)m->threshold.ns / 1e6,
+                                       "remark", json_text(m->remark), "third_party", m->third_party, "schedule_hash",
+                                       (json_int_t)m->schedule_hash, "around", rows ? around_json(m) : NULL, "rates",
+                                       rows ? rates_json(m) : NULL, "bin_seconds", (double)m->bin_ns / 1e9));
 }
 
 static json_t *latencies_json(const struct compared_target *t) {
@@ -515,23 +501,24 @@ static json_t *target_json(const struct compare *k, uint32_t number, const struc
                            bool with_details) {
     const struct compared_target *t = &k->comparison.targets[number];
     const struct target_runs *s = &k->sides[number];
-    json_t *figures = json_array(), *runs = json_array();
+    json_t *figures = json_array(), *runs = json_array(), *column = json_object();
     for (uint32_t i = 0; i < count; i++) json_array_append_new(figures, spread_json(&rows[i], t));
     for (uint32_t i = 0; i < t->runs_count; i++) {
         const struct shared_result *r = &k->results[i * k->sides_count + number];
         if (r->elsewhere) continue;
+        if (t->runs[i].done) column_add_run(column, &r->measured);
         json_t *run = run_json(&t->runs[i], &r->report, with_details ? rows : NULL, count);
         if (*r->report.run) json_object_set_new(run, "open", opening_command(k, r->report.run));
         json_array_append_new(runs, run);
     }
-    json_t *o = json_pack("{s:o, s:s, s:o, s:o, s:{s:i, s:i, s:i, s:i, s:o*}, s:o, s:o}", "name", result_text(t->name),
-                          "world", t->world, "target", json_text(s->target), "mutant", json_text_or_null(s->mutant),
-                          "verdicts", "valid", t->valid, "invalid", t->invalid, "unknown", t->unknown, "none",
-                          t->broken, "slow", t->slow ? json_integer(t->slow) : NULL, "figures", figures, "runs", runs);
-    return with_unprinted(o, json_pack("{s:i, s:b, s:b, s:f, s:o*}", "not_valid", compare_not_valid(t), "overloaded",
+    json_t *o = json_pack("{s:o, s:s, s:o, s:o, s:{s:i, s:i, s:i, s:i, s:o*}, s:o, s:o, s:o}", "name",
+                          result_text(t->name), "world", t->world, "target", json_text(s->target), "mutant",
+                          json_text_or_null(s->mutant), "verdicts", "valid", t->valid, "invalid", t->invalid, "unknown",
+                          t->unknown, "none", t->broken, "slow", t->slow ? json_integer(t->slow) : NULL, "table",
+                          column_finish(column), "figures", figures, "runs", runs);
+    return with_unprinted(o, json_pack("{s:i, s:b, s:b, s:o*}", "not_valid", compare_not_valid(t), "overloaded",
                                        target_is_overloaded(t), "has_full_load",
-                                       t->runs->measured->clients >= FULL_LOAD_CLIENTS, "late_after_ms",
-                                       (double)k->comparison.threshold.ns / 1e6, "latencies",
+                                       t->runs->measured->clients >= FULL_LOAD_CLIENTS, "latencies",
                                        k->sweep ? NULL : latencies_json(t)));
 }
 
@@ -543,17 +530,18 @@ static json_t *target_json(const struct compare *k, uint32_t number, const struc
  *| @option all_valid boolean -- true if every run is valid
  *| @option interrupted boolean -- true if a signal ended the comparison
  *| @option availability_window_ms milliseconds -- always 0, because availability is not measured in windows
- *| @option late_after_ms milliseconds -- the [threshold](comparisons.md#late-answers) of all targets and regions
- *| @option late_after_source string -- `"set"`, `"measured"`, or `"guessed"` if too few answers preceded the first
- *|   fault or surge
+ *| @option late_after_ms milliseconds -- the [deadline](comparisons.md#late-answers) of all targets and regions
+ *| @option late_after_source string -- `"set"`, the scenario's `"limit"`, `"measured"`, or `"guessed"` if too few
+ *|   answers preceded the first fault or surge
  *| @option again string -- the command that repeats the comparison
- *| @option conclusions string[] -- the [conclusions](comparisons.md#conclusions)
+ *| @option conclusions string[] -- a sentence for each [winner](comparisons.md#winners), the footnotes, and the advice
  *| @option agreement object = absent -- with `--worlds`: the compared medians (`cells`), how many are `agreeing`, the
  *|   number of `differing_pairs` of targets, and the pairs that the worlds rank differently (`reversals`)
- *| @option targets object[] -- each target's verdicts, its `figures` (the metrics, with quartiles and `marks`), and its
- *|   `runs`. Each run has `figures`, `settings`, `faults`, `closed_loop`, and the command `replay` that runs its seed
- *|   again. A run with too few clients also has `clients_needed`. If no run of a target has a metric, its `median`,
- *|   `min`, `q1`, `q3` and `max` are `null`. With regions, a run's `leader_region` is the one that led longest
+ *| @option targets object[] -- each target's verdicts, its column of the `table` (see `table-json`), its `figures` (the
+ *|   metrics of whole runs, with quartiles and `marks`), and its `runs`. Each run has `figures`, `settings`, `faults`,
+ *|   `closed_loop`, and the command `replay` that runs its seed again. A run with too few clients also has
+ *|   `clients_needed`. If no run of a target has a metric, its `median`, `min`, `q1`, `q3` and `max` are `null`. With
+ *|   regions, a run's `leader_region` is the one that led longest
  *| @option notes object[] = absent -- the notes of all runs, as in `notes-json`; a sweep has them for all its points
  *| @option warnings string[] = absent -- their texts
  *| @option shards object = absent -- the [problems that a merge found](hunts.md#shards)
@@ -576,8 +564,8 @@ json_t *compare_json(const struct compare *k, bool with_details) {
     json_object_set_new(o, "late_after_source", json_string(threshold_source_names[c->threshold.source]));
     with_unprinted(o,
                    json_pack("{s:o, s:b, s:i, s:o}", "doc", result_text(c->doc), "simulated_time", !k->batch->real_time,
-                             "seeds_count", c->targets->runs_count, "remedies", remedies_json(k)));
-    json_object_set_new(o, "conclusions", render_list("compare.answer.conclusions", o));
+                             "seeds_count", c->targets->runs_count, "remedies", remedies_json(k, targets)));
+    json_object_set_new(o, "conclusions", render_list("compare.result.conclusions", o));
     texts_free();
     return o;
 }

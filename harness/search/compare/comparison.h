@@ -10,12 +10,13 @@
  *   questions.c   the comparisons that `harrow tradeoffs` runs
  *
  * For the modules in reports/compare/, these objects of the JSON have an unprinted part:
- *   a figure      label, more_is_better, values (of the runs), and the confidence interval of its median: low, high.
- *                 A p50 may also have its medians without and with faults: calm, faulty
- *   a run         remark, third_party, schedule_hash, and with details its rates (ops/s in each bin), bin_seconds, and
- *                 around (for each name of a fault: triples of the time since its start, ops/s and the mean latency)
- *   a target      not_valid, overloaded, has_full_load, late_after_ms, latencies (pairs of ms and the percentage of
- *                 operations up to there)
+ *   a figure      label, more_is_better, values (of the runs), and the confidence interval of its median: low, high
+ *   a table cell  the same but the label; id, name and start (see reports/column.c)
+ *   a run         only_speed, has_roles, late_after_ms, remark, third_party, schedule_hash, and with details its rates
+ *                 (ops/s in each bin), bin_seconds, and around (for each name of a fault: triples of the time since its
+ *                 start, ops/s and the mean latency)
+ *   a target      not_valid, overloaded, has_full_load, latencies (pairs of ms and the percentage of operations up to
+ *                 there)
  *   a comparison  doc, simulated_time, seeds_count, remedies (the commands clients, capacity and leader)
  *   a cell        label (a cell of the agreement of two worlds); a reversal has the name of its figure
  *   a point       values (as they were typed, one for each parameter)
@@ -135,7 +136,7 @@ json_t *compare_json(const struct compare *k, bool with_details);
 json_t *grid_json(const struct grid *s, bool with_details);
 json_t *grid_parameters_json(const struct grid *s, uint32_t point);
 json_t *curve_json(const struct grid *s, uint32_t first_point, uint32_t target);
-json_t *remedies_json(const struct compare *k);
+json_t *remedies_json(const struct compare *k, const json_t *targets);
 json_t *agreement_json(const struct comparison *c);
 json_t *figure_json(const struct compare_row *row);        /* says which figure it is */
 json_t *with_unprinted(json_t *object, json_t *unprinted); /* returns `object` */

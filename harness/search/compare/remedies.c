@@ -9,9 +9,8 @@
 #include "base/json.h"
 #include "reports/reports.h"
 
-#define TRY_TIMEOUT_MIN_S 0.1 /* with less, clients would give up on a node for one slow sync */
-#define OPEN_RATE_MAX 200     /* for a closed loop that is opened; it resolves an outage to 10 ms */
-#define HEADROOM 1.25         /* of clients over the estimate, since their number changes the run */
+#define OPEN_RATE_MAX 200 /* for a closed loop that is opened; it resolves an outage to 10 ms */
+#define HEADROOM 1.25     /* of clients over the estimate, since their number changes the run */
 
 struct remedy {
     const struct compare *k;
@@ -67,7 +66,7 @@ struct evidence { /* of all runs */
     double clients_needed, least_throughput;
 };
 
-static struct evidence collect_evidence(const struct compare *k) {
+static struct evidence collect_evidence(const struct compare *k, const json_t *targets) {
     struct evidence v = {.least_throughput = INFINITY, .all_retry = true};
     for (const struct shared_result *r = k->results; r < k->results + compare_runs_count(k); r++) {
         v.closed_loop |= r->measured.closed_loop;
@@ -75,19 +74,20 @@ static struct evidence collect_evidence(const struct compare *k) {
         v.least_throughput = fmin(v.least_throughput, r->measured.values[MEASURE_THROUGHPUT]);
     }
 
-    uint32_t count;
-    struct compare_row *rows = compare_rows(&k->comparison, 1, &count);
     for (uint32_t i = 0; i < k->sides_count; i++) {
+        const json_t *cells = json_object_get(json_array_get(targets, i), "table");
+        bool waits_long = k->results[i].measured.client_timeout_ns > neutral_timeout_ns(k->comparison.threshold);
         v.some_retry |= target_of(k->sides[i].target)->retries;
         v.all_retry &= target_of(k->sides[i].target)->retries;
-        for (const struct compare_row *row = rows; row < rows + count; row++) {
-            const char *marks = compare_marks(row, &k->targets[i]);
-            if (row->measure == MEASURE_SURGE_GOODPUT && strchr(marks, '~')) v.limits_surge = true;
-            if (strchr(marks, '~')) v.too_few = true;
-            if (*row->fault && strchr(marks, '^')) v.timeouts = true;
+        for (size_t n = 0; n < json_array_size(cells); n++) {
+            const char *marks = json_text_at(json_array_get(cells, n), "marks");
+            const char *kind = json_text_at(json_array_get(cells, n), "kind");
+            v.limits_surge |=
+                strcmp(kind, "surge") == 0 && strchr(marks, '~') && k->results[i].measured.clients < FULL_LOAD_CLIENTS;
+            v.too_few |= strchr(marks, '~') != NULL;
+            v.timeouts |= strcmp(kind, "fault") == 0 && strchr(marks, '^') && waits_long;
         }
     }
-    free(rows);
     return v;
 }
 
@@ -107,10 +107,9 @@ static double rate_of(const struct scenario *s) {
     return rate;
 }
 
-/* A client that leaves a node as soon as the answer is late adds no more to an outage than the threshold allows. */
-static json_t *with_neutral_clients(const struct compare *k, const struct scenario *s) {
+static json_t *with_neutral_clients(const struct compare *k, const struct scenario *s, const json_t *targets) {
     struct remedy r;
-    struct evidence v = collect_evidence(k);
+    struct evidence v = collect_evidence(k, targets);
     begin(&r, k);
     if (v.closed_loop) {
         double rate = to_one_digit(fmax(1, fmin(v.least_throughput, OPEN_RATE_MAX)), floor);
@@ -123,10 +122,9 @@ static json_t *with_neutral_clients(const struct compare *k, const struct scenar
     }
 
     if (v.timeouts) {
-        double seconds = fmax(TRY_TIMEOUT_MIN_S, ns_to_seconds(k->comparison.threshold.ns));
+        double seconds = ns_to_seconds(neutral_timeout_ns(k->comparison.threshold));
         if (!v.all_retry) unset(&r, "timeout");
         set_number(&r, v.some_retry ? "try_timeout" : "timeout", seconds);
-        set_number(&r, "late_after", seconds);
     }
     return works(&r) ? command_json(&r, "") : NULL;
 }
@@ -165,13 +163,19 @@ static json_t *with_fixed_leader(const struct compare *k, const struct scenario 
     return works(&r) ? command_json(&r, "") : NULL;
 }
 
-json_t *remedies_json(const struct compare *k) {
+static bool has_unfair_runs(const struct compare *k) {
+    for (const struct shared_result *r = k->results; r < k->results + compare_runs_count(k); r++)
+        if (!r->report.measured || (r->report.verdict != VERDICT_VALID && !r->report.only_speed)) return true;
+    return false;
+}
+
+json_t *remedies_json(const struct compare *k, const json_t *targets) {
     struct script *script;
-    if (k->sweep || !compare_runs_count(k) || compares_not_valid(k, 1) ||
+    if (k->sweep || !compare_runs_count(k) || has_unfair_runs(k) ||
         scenario_check(&k->sides[0].options, &script, &(struct error){""}))
         return json_object();
     const struct scenario *s = script_scenario(script);
-    json_t *all = json_pack("{s:o*, s:o*, s:o*}", "clients", with_neutral_clients(k, s), "capacity",
+    json_t *all = json_pack("{s:o*, s:o*, s:o*}", "clients", with_neutral_clients(k, s, targets), "capacity",
                             with_full_load(k, s), "leader", with_fixed_leader(k, s));
     script_free(script);
     return all;

@@ -1,30 +1,28 @@
 -- Looks up the figures of targets, and ranks targets by them. harness/search/compare/comparison.h describes the data.
 --
--- A row says which figure is meant: it has a metric, and may have an operation, a region or a kind of fault. Any figure
--- is also a row. A target is worse than another at a figure if the difference is large enough to matter, significant,
--- and greater than the spread of the runs. doubt.lua decides which figures may be ranked at all.
+-- A row says which figure is meant. It is a cell of any column, or has a metric of the whole run and may have an
+-- operation, a region or a kind of fault. A target is worse than another at a figure if the difference is large enough
+-- to matter, significant, and greater than the spread of the runs. doubt.lua decides which figures may be ranked at all.
 local native = require "native"
 local list = require "reports.list"
-local parts = require "reports.parts"
 local text = require "reports.text"
 
 local SIGNIFICANT = 2.3 -- standard deviations; four runs of each target can reach it
 local SHORTEST_OUTAGE_MS = 50 -- a shorter difference may be just the wait for the next operation
 local FEWEST_MESSAGES = 0.5 -- for each operation; a smaller difference shows only the size of batches
 local SATURATED_PERCENT = 80
-local BAND_TOLERANCE = 0.25 -- of a percentile; operations that are further from it on average do not explain it
-local WAITS = { "failover_median", "longest_outage", "fault_outage", "surge_recovery" }
+local WAITS = { "failover_median", "longest_outage", "recovery", "surge_recovery" }
 local MISSING = { runs = 0, median = 0 / 0 } -- so every comparison with it is false
 
 --| @term comparison-thresholds [checks/metric-definitions]
 --| How much two targets must differ for a comparison to say so.
 --|
---| For a [conclusion](comparisons.md#conclusions), the difference between two medians must exceed these thresholds:
+--| For a [winner](comparisons.md#winners), the difference between two medians must exceed these thresholds:
 --|
 --| - percentages, except `busiest_node`: one percentage point.
 --| - message counts: both 5 % and half a message per operation.
---| - failovers, outages and `surge_recovery`: all of 5 %, 50 ms, `late_after`, and twice the mean time between the
---|   worse target's answers.
+--| - failovers, outages and recoveries: all of 5 %, 50 ms, and twice the mean time between the worse target's
+--|   answers. An outage must also differ by more than the deadline, since a shorter one counts as none.
 --| - all others: 5 %.
 --|
 --| The median of several runs is [marked](comparisons.md#marks) `~` or `^` if half of the runs have that mark, and `+`
@@ -33,20 +31,33 @@ local figure = {
   NEGLIGIBLE = 0.05, -- of the better median
   ALIKE = 0.25, -- a median further than this from the best is not called best, even if it may be noise
   RUNS_MIN = 4, -- of each target; fewer cannot tell a difference from noise
-  OF_SURGES = { "surge_goodput", "surge_recovery" },
 }
 
-function figure.key(row)
+function figure.key(row, block)
+  if row.id then return table.concat({ row.kind, block or row.block, row.from or "", row.id }, "\0") end
   return table.concat({ row.metric, row.operation or "", row.region or "", row.fault or "" }, "\0")
+end
+
+local function runs_done(target) return list.filter(target.runs, function(run) return run.committed end) end
+
+function figure.runs_done(target) return #runs_done(target) end
+
+function figure.deadline(target) return target.late_after_ms or list.pluck(target.runs, "late_after_ms")[1] end
+
+function figure.has_roles(target)
+  if target.has_roles == nil then target.has_roles = list.pluck(target.runs, "has_roles")[1] or false end
+  return target.has_roles
 end
 
 -- A metric may stand for its row.
 function figure.of(target, row)
   if not target.by_key then
     target.by_key = {}
-    for _, f in ipairs(target.figures) do target.by_key[figure.key(f)] = f.runs > 0 and f end
+    for _, f in ipairs(list.flat { target.figures, target.table }) do target.by_key[figure.key(f)] = f.runs > 0 and f end
   end
-  return target.by_key[figure.key(row.metric and row or { metric = row })] or MISSING
+  if type(row) == "string" then row = { metric = row } end
+  return target.by_key[figure.key(row)]
+    or row.id and not figure.has_roles(target) and target.by_key[figure.key(row, row.name)] or MISSING
 end
 
 function figure.median(target, row) return figure.of(target, row).median end
@@ -61,55 +72,26 @@ function figure.row(targets, row)
   return target and figure.of(target, row)
 end
 
--- The median of a mix of reads and writes can lie anywhere between their medians, so each kind is compared by itself.
-function figure.by_kind(targets)
-  return figure.row(targets, { metric = "latency_p50", operation = "write" })
-    and figure.row(targets, { metric = "latency_p50", operation = "read" })
-end
-
 function figure.rows(targets, metric)
   return list.filter(targets[1].figures, function(row) return row.metric == metric end)
 end
 
--- Returns the names of the regions that have clients.
-function figure.regions(targets) return list.pluck(figure.rows(targets, "region_availability"), "region") end
-
 -- Returns a list of { run, value }. It is empty unless all runs that ended have the figure.
 function figure.by_run(target, row)
-  local f, runs = figure.of(target, row), list.filter(target.runs, function(run) return run.committed end)
+  local f, runs = figure.of(target, row), runs_done(target)
   return list.map(#runs == f.runs and runs, function(run, i) return { run = run, value = f.values[i] } end)
-end
-
--- Divides a percentile into parts that add up to it, or returns nil. The band is "p50", "p99", "write" or "read". The
--- proportions are those of the one or two runs that give the median, since other runs may have had another leader.
-function figure.parts(target, band)
-  local row = (band == "p50" or band == "p99") and "latency_" .. band or { metric = "latency_p50", operation = band }
-  local sorted = list.sorted(figure.by_run(target, row), function(one) return one.value end)
-  local middle = list.slice(sorted, (#sorted + 1) // 2, #sorted // 2 + 1)
-  local ms = parts.mean(list.map(middle, function(one) return one.run.parts_ms[band] end))
-  local ratio = ms and parts.sum(ms) / figure.median(target, row)
-  if not (ms and math.abs(ratio - 1) <= BAND_TOLERANCE) then return nil end
-
-  for key, value in pairs(ms) do ms[key] = value / ratio end
-  return ms, figure.of(target, row)
 end
 
 function figure.has_mark(f, mark) return (f.marks or ""):find(mark, 1, true) ~= nil end
 
-function figure.mark(f) return text.mark(function(_, mark) return figure.has_mark(f, mark) end) end
-
-function figure.number(value, row) return (row.unit == "%" and text.percent or text.figure)(value) end
-
-function figure.text(f) return figure.number(f.median, f) .. figure.mark(f) end
+function figure.number(value, row)
+  if row.unit == "" and value % 1 == 0 then return text.count(math.tointeger(value)) end
+  return (row.unit == "%" and text.percent or text.figure)(value)
+end
 
 -- Returns the figures of all targets in a row.
 function figure.all(targets, row)
   return list.map(targets, function(t) return figure.of(t, row) end)
-end
-
--- Returns a note for each mark in some lists of figures.
-function figure.explain_marks(lists)
-  return text.explain_marks(table.concat(list.map(list.flat(lists), figure.mark)))
 end
 
 function figure.names(targets) return text.list(list.pluck(targets, "name")) end
@@ -124,36 +106,25 @@ function figure.medians(targets, row)
   return figure.with_unit(least == most and least or least .. " to " .. most, row)
 end
 
--- "2.41 ms", or "1003 ms (set by the clients' timeout)".
-function figure.in_words(target, row)
-  local mark = figure.mark(figure.of(target, row)):gsub("%*", "")
-  return table.concat({ text.with_caveats(figure.medians({ target }, row), mark) }, " ")
-end
-
--- Returns the targets that had too few clients for some figure, although they were not saturated.
-function figure.lacking_clients(targets)
-  return list.filter(targets, function(t)
-    return list.pluck(t.runs, "clients_needed")[1]
-      and list.find(t.figures, function(f) return figure.has_mark(f, "~") end)
-  end)
-end
-
--- Returns a number of clients that would have been enough for all runs. It is rounded up, since it is an estimate.
-function figure.clients_needed(targets)
-  return text.round_up(select(3, list.spread(list.pluck(list.flat(list.pluck(targets, "runs")), "clients_needed"))))
+-- A sweep excuses such a run, and a comparison does not. In both, its metrics are as good as any.
+local function is_only_slow(c, t, run)
+  if c.parameters then return run.slow end
+  return run.only_speed and run.verdict == "invalid" and list.find(t.table, function(f) return (f.missed or 0) > 0 end)
 end
 
 -- Returns the runs that are not valid, apart from those that were only slow; then those; the number of runs that ended;
 -- and the number of those that an interrupt has left out. Each gets the name of its `target`.
 function figure.failed_runs(comparisons)
   local failed, slow, count, left = {}, {}, 0, 0
-  for _, t in ipairs(list.flat(list.pluck(comparisons, "targets"))) do
-    for _, run in ipairs(t.runs) do
-      run.target, count = t.name, count + 1
-      if run.interrupted then
-        left = left + 1
-      elseif run.verdict ~= "valid" then
-        table.insert(run.slow and slow or failed, run)
+  for _, c in ipairs(comparisons) do
+    for _, t in ipairs(c.targets) do
+      for _, run in ipairs(t.runs) do
+        run.target, count = t.name, count + 1
+        if run.interrupted then
+          left = left + 1
+        elseif run.verdict ~= "valid" then
+          table.insert(is_only_slow(c, t, run) and slow or failed, run)
+        end
       end
     end
   end
@@ -166,8 +137,9 @@ end
 
 -- The conditions of a comparison decide which figures can tell its targets apart.
 function figure.conditions(c)
-  local runs = list.filter(list.flat(list.pluck(c.targets, "runs")), function(run) return run.committed end)
+  local runs, failed, _, _, left = list.flat(list.map(c.targets, runs_done)), figure.failed_runs { c }
   return {
+    ranks = not failed[1] and left == 0 and c.seeds_count >= figure.RUNS_MIN and not c.agreement,
     faults = figure.rows(c.targets, "fault_outage")[1] ~= nil,
     surges = figure.row(c.targets, "surge_goodput") ~= nil,
     closed_loop = list.find(runs, function(run) return run.closed_loop end) ~= nil,
@@ -181,7 +153,8 @@ function figure.margin(row, better, worse)
   if row.unit == "%" and row.metric ~= "busiest_node" then return 1 end
   if row.metric:find "messages" then return math.max(margin, FEWEST_MESSAGES) end
   if not list.has(WAITS, row.metric) then return margin end
-  return math.max(margin, SHORTEST_OUTAGE_MS, worse.late_after_ms, 2 * 1000 / figure.median(worse, "throughput"))
+  local deadline = row.metric == "longest_outage" and figure.deadline(worse) or 0
+  return math.max(margin, SHORTEST_OUTAGE_MS, deadline, 2 * 1000 / figure.median(worse, "throughput"))
 end
 
 local function sign(row) return row.more_is_better and -1 or 1 end
@@ -206,7 +179,7 @@ end
 -- "2.41 ms for raft and 3.10 ms for epaxos", the best first.
 function figure.standings(targets, row)
   return text.list(list.map(figure.sorted(targets, row), function(t)
-    return figure.in_words(t, row) .. " for " .. t.name
+    return figure.medians({ t }, row) .. " for " .. t.name
   end))
 end
 
@@ -221,16 +194,6 @@ function figure.rank(targets, row)
     return math.abs(figure.median(t, row) - best) <= math.max(alike, figure.margin(row, best, t))
   end)
   return r
-end
-
--- Returns the worst of these targets, and those that are about as bad.
-function figure.worst(targets, row)
-  local last = figure.rank(targets, row)
-  while last.worse[1] do last = figure.rank(last.worse, row) end
-  return list.filter(targets, function(t)
-    local worst = figure.median(last.first, row)
-    return list.has(last.measured, t) or math.abs(figure.median(t, row) - worst) <= figure.ALIKE * worst
-  end)
 end
 
 return figure

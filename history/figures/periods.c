@@ -1,0 +1,227 @@
+/* Divides the time of a run among the blocks of its table, and names the blocks.
+ *
+ *     faults     [--- kill ---]            [------- delay -------]
+ *                                                  [- pause -]
+ *     periods  |     kill       ..|  none  | delay |  both   |del|..|  none
+ *
+ * The dots are recoveries. The blocks do not depend on the deadline, so runs keep them when they get a common one. */
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "base/cluster/members.h"
+#include "base/cluster/node_names.h"
+#include "history/figures/figures.h"
+
+#define CALM_GAP_NS NS_PER_S /* without a slow request; it ends a recovery */
+#define NAMED_AT_ONCE_MAX 3u
+#define SINGLE_FAULTS_MAX ((BLOCKS_MAX - 1) / 2) /* each start and each end can begin a block */
+
+struct disturbance { /* a fault or a surge */
+    struct span when;
+    char name[BLOCK_TITLE_BYTES], title[BLOCK_TITLE_BYTES]; /* as in struct result_block */
+    bool is_instant, is_surge;
+};
+
+struct work {
+    const struct measure_input *in;
+    const struct due_operations *due;
+    struct measured *out;
+    struct periods periods;
+    uint64_t slow_ns;
+};
+
+/* A sample at the fault's start is its cause if it is an election, and otherwise its effect. */
+uint32_t leaders_before(const struct history *h, const struct fault_record *f, struct leaders_seen *seen) {
+    uint32_t leaders = seen->mask;
+    for (uint32_t i = seen->samples; i < h->samples_count && h->samples[i].time_ns <= f->start_ns; i++) {
+        const struct sample *s = &h->samples[i];
+        bool ends_role = s->kind == SAMPLE_ROLE || s->kind == SAMPLE_NODE_DOWN || s->kind == SAMPLE_NO_ANSWER;
+        ends_role &= s->node < NODES_MAX;
+
+        if (ends_role && s->kind == SAMPLE_ROLE && s->role == ROLE_LEADER)
+            leaders = (leaders & ~node_siblings(s->node)) | 1u << s->node;
+        else if (ends_role && s->time_ns < f->start_ns)
+            leaders &= ~(1u << s->node);
+        if (s->time_ns < f->start_ns) *seen = (struct leaders_seen){i + 1, leaders};
+    }
+    return leaders;
+}
+
+/* A fault of links hits the nodes that have the most of them: an isolated node, or the smaller side of a partition. */
+static uint32_t nodes_hit(const struct fault_record *f, uint32_t places) {
+    uint32_t hit = f->nodes & first_nodes(places), most = 0;
+    for (uint32_t node = 0; node < places; node++) {
+        uint32_t peers = f->links[node];
+        for (uint32_t from = 0; from < FAULT_ENDPOINTS_MAX; from++) peers |= (f->links[from] >> node & 1) << from;
+        uint32_t count = mask_count(peers & ~(1u << node));
+        if (count > most) hit = 0;
+        most = MAX(most, count);
+        if (count && count == most) hit |= 1u << node;
+    }
+    return hit;
+}
+
+static void append_roles(char title[BLOCK_TITLE_BYTES], uint32_t hit, uint32_t leaders) {
+    uint32_t followers = mask_count(hit & ~leaders);
+    if (hit & leaders) string_append(title, BLOCK_TITLE_BYTES, " leader%s", followers ? " and" : "");
+    if (followers > 1 || (followers && hit & leaders)) string_append(title, BLOCK_TITLE_BYTES, " %u", followers);
+    if (followers) string_append(title, BLOCK_TITLE_BYTES, " follower%s", plural(followers));
+}
+
+/* "kill, leader", "pause, 2 followers", "kill, db", "delay, all nodes". A single fault also names its nodes. */
+static void name_fault(const struct work *w, const struct fault_record *f, uint32_t leaders, struct disturbance *d) {
+    const char *kind = history_text(w->in->history, f->name), *number = strstr(kind, " #"); /* of a timeline */
+    uint32_t hit = nodes_hit(f, MIN(w->in->nodes + w->in->spares, NODES_MAX));
+    uint32_t first = hit ? (uint32_t)__builtin_ctz(hit) : 0, group = node_siblings(first);
+    if (hit & ~group) group = UINT32_MAX;
+    const char *service = hit && group != UINT32_MAX ? node_service_name(first) : "";
+    bool hits_all = hit && !(group & first_nodes(w->in->nodes) & ~hit);
+    bool has_roles = hit && !hits_all && mask_count(leaders & group) == 1;
+
+    snprintf(d->name, sizeof d->name, "%.*s", number ? (int)(number - kind) : (int)MEASURE_NAME_BYTES, kind);
+    if (*service || hits_all || mask_count(hit) > 1) string_append(d->name, sizeof d->name, ",");
+    if (*service) string_append(d->name, sizeof d->name, " %s", service);
+    snprintf(d->title, sizeof d->title, "%.90s%s", d->name, strchr(d->name, ',') ? "" : ",");
+    if (hits_all && !*service) string_append(d->name, sizeof d->name, " all nodes");
+    if (!hits_all && mask_count(hit) > 1) string_append(d->name, sizeof d->name, " %u nodes", mask_count(hit));
+
+    bool names_nodes = w->out->has_single_faults && hit && !hits_all;
+    if (has_roles) append_roles(d->title, hit, leaders & group);
+    if (!has_roles && !names_nodes) memcpy(d->title, d->name, sizeof d->title);
+    EACH_PLACE(node, names_nodes ? hit : 0) string_append(d->title, sizeof d->title, " %s", node_name(node).text);
+    if (w->out->has_single_faults && !f->affected) string_append(d->title, sizeof d->title, " (no effect)");
+    w->out->has_roles |= leaders != 0;
+}
+
+/* Returns them in the order of their starts. */
+static struct disturbance *list_disturbances(struct work *w, size_t *count) {
+    const struct history *h = w->in->history;
+    struct disturbance *all = xcalloc(h->faults_count + w->in->surges_count + (size_t)1, sizeof *all), *end = all;
+    struct leaders_seen seen = {0};
+    w->out->has_single_faults = w->in->lists_faults && h->faults_count + w->in->surges_count <= SINGLE_FAULTS_MAX;
+    for (const struct fault_record *f = h->faults; f && f < h->faults + h->faults_count; f++) {
+        if (f->is_left_out) continue;
+        *end = (struct disturbance){measured_span_of_fault(f, w->in->main_ns), .is_instant = fault_is_instant(f)};
+        name_fault(w, f, leaders_before(h, f, &seen), end++);
+    }
+    for (uint32_t i = 0; i < w->in->surges_count; i++)
+        *end++ = (struct disturbance){w->in->surges[i], "surge", "surge", .is_surge = true};
+    *count = (size_t)(end - all);
+    qsort(all, *count, sizeof *all, order_u64);
+
+    for (struct disturbance *d = all; d < end; d++) {
+        const struct disturbance *next = d;
+        while (d->is_instant && next < end && next->when.start_ns < d->when.start_ns + INSTANT_NS) next++;
+        if (d->is_instant && next < end) d->when.end_ns = MIN(d->when.end_ns, next->when.start_ns);
+    }
+    return all;
+}
+
+static int by_title(const void *left, const void *right) {
+    return strcmp((*(const struct disturbance *const *)left)->title,
+                  (*(const struct disturbance *const *)right)->title);
+}
+
+/* Finds or adds the block of these simultaneous disturbances. The last block takes whatever does not fit. */
+static uint32_t block_of(const struct work *w, const struct disturbance **active, size_t count, uint64_t at_ns) {
+    struct result_block b = {.start_ns = at_ns, .is_surge = count == 1 && active[0]->is_surge};
+    qsort(active, count, sizeof(const struct disturbance *), by_title);
+    for (size_t i = 0; i < count && count <= NAMED_AT_ONCE_MAX; i++) {
+        string_append(b.name, sizeof b.name, "%s%s", i ? " + " : "", active[i]->name);
+        string_append(b.title, sizeof b.title, "%s%s", i ? " + " : "", active[i]->title);
+    }
+    if (count > NAMED_AT_ONCE_MAX) snprintf(b.title, sizeof b.title, "more than %u faults at once", NAMED_AT_ONCE_MAX);
+    if (strlen(b.title) == sizeof b.title - 1) memcpy(b.title + sizeof b.title - sizeof "...", "...", sizeof "...");
+
+    struct measured *m = w->out;
+    for (uint32_t i = 1; i < m->blocks_count && !w->out->has_single_faults; i++)
+        if (strcmp(m->blocks[i].title, b.title) == 0) return i;
+    if (m->blocks_count == BLOCKS_MAX) return BLOCKS_MAX - 1;
+    if (m->blocks_count == BLOCKS_MAX - 1) b = (struct result_block){.title = "other faults", .start_ns = at_ns};
+    m->blocks[m->blocks_count] = b;
+    return m->blocks_count++;
+}
+
+static void add_period(struct periods *all, uint64_t start_ns, uint32_t block) {
+    ARRAY_ROOM(all->items, all->count, all->capacity);
+    all->items[all->count++] = (struct block_period){start_ns, block};
+}
+
+/* A system whose tail is slow even without a fault would otherwise never seem to recover. */
+static uint64_t slow_latency_ns(const struct work *w, uint64_t calm_until_ns, struct normal_duration normal) {
+    uint64_t ns = default_threshold(normal).ns;
+    for (const struct due_operation *r = w->due->ops; r < w->due->ops + w->due->count; r++) {
+        if (r->due_ns >= calm_until_ns) break;
+        if (r->due_ns >= w->in->warmup_ns && r->due_ns + r->latency_ns < calm_until_ns) ns = MAX(ns, r->latency_ns);
+    }
+    return ns;
+}
+
+/* Extends the last period by its recovery. A request that is due shortly before the end of `calm` tells nothing,
+ * because the next fault may be what slows it. */
+static void recover(struct work *w, struct span calm) {
+    struct result_block *b = &w->out->blocks[w->periods.items[w->periods.count - 1].block];
+    uint64_t until_ns = calm.start_ns;
+    bool is_slow = false;
+    BISECT(size_t, at, 0, w->due->count, w->due->ops[at].due_ns < calm.start_ns);
+    for (const struct due_operation *r = w->due->ops + at; r < w->due->ops + w->due->count; r++) {
+        if (r->due_ns + w->slow_ns >= calm.end_ns || r->due_ns >= until_ns + CALM_GAP_NS) break;
+        is_slow = r->latency_ns > w->slow_ns;
+        if (is_slow) until_ns = r->due_ns + 1;
+    }
+
+    bool never_recovers = is_slow && until_ns + CALM_GAP_NS >= calm.end_ns;
+    if (never_recovers) until_ns = calm.end_ns;
+    b->never_recovered |= never_recovers;
+    b->recovery_ms = fmax(b->recovery_ms, (double)(until_ns - calm.start_ns) / 1e6);
+    if (until_ns < calm.end_ns) add_period(&w->periods, until_ns, CALM_BLOCK);
+}
+
+/*| @term blocks [checks/metric-definitions]
+ *| How the [table of a result](comparisons.md#the-table) divides the requests after the warm-up.
+ *|
+ *| A request belongs to the faults and surges during which it was due. Each combination of them is a block. If none
+ *| was active, but one began before the request's latency ended, it belongs to that. All others are in "no fault".
+ *|
+ *| - A block is named after the kind of fault and the role of the nodes that it hit. A fault of links hits the nodes
+ *|   that have the most affected links, such as the smaller side of a partition.
+ *| - A fault of under 10 ms counts for 1 s, or until the next one begins. Starts and ends that follow another within
+ *|   10 ms count as simultaneous with it.
+ *| - When the last active fault ends, its block goes on while the system *recovers*: up to the last slow request that
+ *|   was due less than 1 s after that end or after the previous slow request. A request is *slow* if its latency
+ *|   exceeds both the default that the `normal-duration` gives, and the longest latency before the first fault.
+ *| - Requests that were due within that latency of the next fault or of the end do not count as slow or fast. If the
+ *|   last one before them was slow, and due in the last second, the block lasts until then.
+ *| - A block has the longest of its recoveries, the median of its failovers, and the longest `outage` that overlaps it.
+ *|   The first normal duration of an outage does not count for that, and "no fault" has only outages of its own.
+ *| - A latency report gives each fault a block of its own, if the run has at most 11.
+ *| - More than three simultaneous faults share one block. So do all combinations after the first 22. */
+struct periods periods_find(const struct measure_input *in, const struct due_operations *due,
+                            struct normal_duration normal, struct measured *out) {
+    struct work w = {in, due, out};
+    size_t count, next = 0, active_count = 0;
+    struct disturbance *all = list_disturbances(&w, &count);
+    const struct disturbance **active = xmalloc((count + 1) * sizeof(const struct disturbance *));
+    if (count) w.slow_ns = slow_latency_ns(&w, all[0].when.start_ns, normal);
+    out->blocks[out->blocks_count++] = (struct result_block){.title = "no fault"};
+    add_period(&w.periods, 0, CALM_BLOCK);
+
+    for (;;) {
+        uint64_t at_ns = next < count ? all[next].when.start_ns : UINT64_MAX;
+        for (size_t i = 0; i < active_count; i++) at_ns = MIN(at_ns, active[i]->when.end_ns);
+        if (at_ns >= in->main_ns) break;
+
+        while (next < count && all[next].when.start_ns < at_ns + INSTANT_NS) active[active_count++] = &all[next++];
+        for (size_t i = active_count; i-- > 0;)
+            if (active[i]->when.end_ns < at_ns + INSTANT_NS) active[i] = active[--active_count];
+        if (active_count)
+            add_period(&w.periods, at_ns, block_of(&w, active, active_count, at_ns));
+        else if (w.periods.items[w.periods.count - 1].block != CALM_BLOCK)
+            recover(&w, (struct span){at_ns, MIN(next < count ? all[next].when.start_ns : UINT64_MAX, in->main_ns)});
+    }
+    free(active);
+    free(all);
+    return w.periods;
+}
