@@ -1,6 +1,7 @@
 /* Finds what makes the latencies of a run doubtful or worthless: a machine that was too busy, clients that fell behind,
  * and operations that got no answer. */
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/clock.h"
 #include "reports/internal.h"
@@ -42,13 +43,26 @@ static bool clients_set_the_median(const struct history *h, uint64_t main_ns) {
     return too_few;
 }
 
+/* If the system stops serving, the requests that it does not answer hold all clients, however many there are. */
+static bool clients_waited_in_vain(const struct history *h, size_t end, uint64_t main_ns) {
+    double all_ns = 0, unanswered_ns = 0;
+    for (uint32_t op = 0; op < end; op++) {
+        if (!history_is_load(h, op) || h->invoke_ns[op] > main_ns) continue;
+        double ns = (double)(MIN(h->complete_ns[op], main_ns) - h->invoke_ns[op]);
+        all_ns += ns;
+        if (!history_answered(h, op)) unanswered_ns += ns;
+    }
+    return 2 * unanswered_ns > all_ns;
+}
+
 /*| @term worthless-latencies [checks/metric-definitions]
  *| Latencies that say nothing about the system.
  *|
  *| A [latency report](runs.md#latency-reports) calls the latencies of a run worthless in two cases:
  *|
  *| - [harrow was late](worlds.md#when-harrow-or-the-machine-is-slow) for more than a tenth of the main phase.
- *| - Most operations were sent over 0.1 s late, some were never sent, and the median is marked `~`. */
+ *| - Most operations were sent over 0.1 s late, some were never sent, and the median is marked `~`. The clients
+ *|   also spent most of their time on requests that were answered. */
 const char *latency_worthless(const struct history *h, uint64_t main_ns) {
     struct late_share share = late_share_of(h, main_ns);
     size_t end = operations_sent(h, main_ns), sent = 0, sent_late = operations_sent_late(h, end);
@@ -58,7 +72,8 @@ const char *latency_worthless(const struct history *h, uint64_t main_ns) {
         return text_printf("%s; %s", late_text(share),
                            share.is_simulated ? "try --set processors=4, or use --world local"
                                               : "use a less busy machine, fewer nodes or a lower rate");
-    if (2 * sent_late > sent && latency_unsent(h, main_ns) && clients_set_the_median(h, main_ns))
+    if (2 * sent_late > sent && latency_unsent(h, main_ns) && !clients_waited_in_vain(h, end, main_ns) &&
+        clients_set_the_median(h, main_ns))
         return text_printf("the clients were overloaded, and sent %zu of %zu operations more than 0.1 s late; use "
                            "more clients unless the system is saturated, or a lower rate",
                            sent_late, sent);
