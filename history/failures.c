@@ -8,7 +8,7 @@
 
 struct reason { /* as counted: not a text yet */
     uint8_t status;
-    uint32_t error, count;
+    uint32_t error, count, expected;
 };
 
 static int by_count(const void *a, const void *b) {
@@ -41,12 +41,14 @@ void failures_find(const struct history *h, uint16_t f, struct failures *out) {
             all[count++] = (struct reason){.status = h->status[op], .error = h->error[op]};
         }
         all[*at].count++;
+        all[*at].expected += h->f[op] == OP_CAS && history_answered(h, op);
     }
     map64_free(&index);
     if (count) qsort(all, count, sizeof *all, by_count);
     *out = (struct failures){.count = count < FAILURE_REASONS_MAX ? count : FAILURE_REASONS_MAX};
     for (size_t i = 0; i < out->count; i++)
-        out->items[i] = (struct failure){(enum op_status)all[i].status, all[i].count, reason_text(h, &all[i])};
+        out->items[i] = (struct failure){(enum op_status)all[i].status, all[i].count, reason_text(h, &all[i]),
+                                         all[i].expected == all[i].count};
     free(all);
 }
 
@@ -55,13 +57,26 @@ void failures_free(struct failures *f) {
     f->count = 0;
 }
 
-void failures_print(const struct failures *f, enum op_status status, uint64_t total, struct buffer *out) {
+static void print_reasons(const struct failures *f, enum op_status status, uint64_t total, bool explains,
+                          struct buffer *out) {
     uint32_t printed = 0;
     for (size_t i = 0; i < f->count && printed < PRINTED_MAX; i++) {
         const struct failure *k = &f->items[i];
         if (k->status != status && !(status == OP_INFO && k->status == OP_PENDING)) continue;
-        buffer_printf(out, "%s%s (%u)", printed++ ? ", " : "", k->reason, k->count);
+        if (printed++) buffer_printf(out, ", ");
+        if (explains && k->is_expected)
+            buffer_printf(out, "%u compare-and-set%s found another value, as expected", k->count, plural(k->count));
+        else
+            buffer_printf(out, "%s (%u)", k->reason, k->count);
         total -= k->count;
     }
     if (total) buffer_printf(out, "%sother reasons (%llu)", printed ? ", " : "", (unsigned long long)total);
+}
+
+void failures_print(const struct failures *f, enum op_status status, uint64_t total, struct buffer *out) {
+    print_reasons(f, status, total, false, out);
+}
+
+void failures_explain(const struct failures *f, enum op_status status, uint64_t total, struct buffer *out) {
+    print_reasons(f, status, total, true, out);
 }

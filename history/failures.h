@@ -8,7 +8,8 @@
 struct failure {           /* operations with the same status and reason */
     enum op_status status; /* never OP_OK */
     uint32_t count;
-    char *reason; /* one short line, safe to print on a terminal; owned */
+    char *reason;     /* one short line, safe to print on a terminal; owned */
+    bool is_expected; /* all are compare-and-sets that found another value */
 };
 struct failures {
     struct failure items[FAILURE_REASONS_MAX]; /* the most frequent first */
@@ -21,3 +22,5 @@ void failures_free(struct failures *f);
 /* Prints "timeout (12), connection lost (3)", and how many of `total` had other reasons. OP_INFO includes pending
  * operations. */
 void failures_print(const struct failures *f, enum op_status status, uint64_t total, struct buffer *out);
+/* The same, but it says which failures are expected. */
+void failures_explain(const struct failures *f, enum op_status status, uint64_t total, struct buffer *out);

@@ -92,7 +92,8 @@ local function common_part(common)
 end
 
 local function bar_of(h, group)
-  return chart.bars({ { name = html.b(html.value(hunt.cause_text(group))), value = group.count, marked = true,
+  local name = group.id and { html.b(group.title), " ", html.value(group.id) } or html.b(html.value(group.name))
+  return chart.bars({ { name = name, value = group.count, marked = true,
     text = text.plural(group.count, "seed") } }, h.seeds_run)
 end
 
@@ -174,7 +175,9 @@ end
 
 function hunt.write(h)
   local causes, seeds = by_count(h.causes), text.plural(h.seeds_run, "seed")
-  local failed = ("%d of %s failed, with %s"):format(h.seeds_failed, seeds, text.plural(#causes, "cause"))
+  local title = causes[1] and causes[1].title
+  local failed = ("%s%d of %s failed, with %s"):format(title and title .. (causes[2] and " and more: " or ": ") or "",
+    h.seeds_failed, seeds, text.plural(#causes, "cause"))
   local passed = h.seeds_run == 0 and "No seed was run"
     or h.seeds_known > 0 and ("No new failure in %s, but %d with known causes"):format(seeds, h.seeds_known)
     or h.seeds_unknown == 0 and "No failure in " .. seeds
@@ -184,7 +187,7 @@ function hunt.write(h)
     about = { text.scenario(h.scenario), h.mutant or h.target,
       h.interrupted and "interrupted" or ("%.1f s"):format(h.wall_seconds) },
     verdict = h.verdict,
-    headline = causes[1] and failed or passed,
+    headline = causes[1] and failed or passed, title = title,
     lead = h.why_unknown ~= "" and text.capital(h.why_unknown) .. ".",
     command = h.command,
     groups_section(h, "Causes", "invalid", causes),

@@ -75,11 +75,12 @@ end
 --   kind, about      "comparison", and a list of plain texts that name the subject
 --   headline, lead   the answer, and an optional sentence below it
 --   verdict, badge   optional: "valid", "invalid" or "unknown", and another word for it
+--   title            optional: a plain text that begins the window's title instead
 --   facts            optional: as for page.facts
 --   command          optional: it repeats the job; command_label may replace "Replay"
 --   styles, scripts  optional: the paths of more embedded files
 function page.render(p)
-  local subject = table.concat({ p.badge or p.verdict or p.kind, p.about[1] }, " · ")
+  local subject = table.concat({ p.title or p.badge or p.verdict or p.kind, p.about[1] }, " · ")
   local head = html.head {
     html.meta { charset = "utf-8" },
     html.meta { name = "viewport", content = "width=device-width, initial-scale=1" },

@@ -48,6 +48,14 @@ bool outage_of(const struct check_result *c, struct outage *out); /* false for a
 /* Describes each outage and missed limit for a terminal. Returns a text that the caller frees, or NULL for none. */
 char *report_outages_text(const struct report_input *in);
 
+struct failure_story { /* of the violation that decides a run; each text is owned, and may be NULL */
+    char *title;       /* "Stale read on n3" */
+    char *reason;      /* a plainer form of the check's reason */
+    char *sentences;   /* what that lacks, such as the time and the fault; one on each line */
+};
+struct failure_story report_story(const struct report_input *in);
+void story_free(struct failure_story *s);
+
 /* Writes a page for one checked history called `name`, with a picture of the counterexample if it is invalid. Returns
  * 0, or -1 with e set; an existing file is then left intact. */
 int report_counterexample(const char *path, const char *name, const struct history *h, const struct check_result *r,

@@ -1,7 +1,7 @@
 -- Lays out text for a terminal. A command's module gets a printer and the JSON of its result.
 local list = require "reports.list"
 
-local COLUMNS = 80
+local COLUMNS = 80 -- without a terminal
 
 -- A printer is a list of lines. It is `brief` if the text must fit one screen.
 local printer = {}
@@ -12,7 +12,7 @@ function printer:line(format, ...) self[#self + 1] = (format or ""):format(...) 
 function printer:wrap(head, text)
   local line, is_empty = head, true
   for word in text:gmatch("%S+") do
-    if not is_empty and #line + 1 + #word > COLUMNS then
+    if not is_empty and #line + 1 + #word > self.columns then
       self:line("%s", line)
       line, is_empty = (" "):rep(#head), true
     end
@@ -40,7 +40,8 @@ end
 local terminal = {}
 
 function terminal.print(call)
-  local out = setmetatable({ brief = call.brief, verbose = call.verbose }, { __index = printer })
+  local out = setmetatable({ brief = call.brief, verbose = call.verbose, columns = call.columns or COLUMNS },
+    { __index = printer })
   local module, name = call.printer:match("(.*)%.(.*)")
   require(module)[name](out, call.result)
   return table.concat(list.map(out, function(line) return line .. "\n" end))

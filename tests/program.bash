@@ -97,7 +97,8 @@ expect_valid() {
     fi
 }
 
-says() { grep -Eq -- "$2" <<<"$1"; }                                                                  # TEXT PATTERN
+# says TEXT PATTERN. In a pattern, "why +" also matches the title of a violation, so that the check's name can follow.
+says() { grep -Eq -- "${2//why +/why +([A-Z][^:]*: )?}" <<<"$1"; }
 between() { awk -v x="$1" -v low="$2" -v high="$3" 'BEGIN {exit !(x != "" && x >= low && x <= high)}'; } # X LOW HIGH
 is_json() { jq -es 'length == 1' >/dev/null; }                                                         # of its input
 

@@ -494,7 +494,7 @@ static void print_own_checks(const struct check_state *k, bool with_reasons, FIL
                 buffer_printf(&reasons, "%s: %s\n", label, json_text_at(check, "detail"));
             free(label);
         }
-        if (names.size) fprintf(out, "%-8s %s\n", verdict_name(v), (const char *)names.data);
+        if (names.size) print_fitted(out, "%-8s %s\n", verdict_name(v), (const char *)names.data);
         print_indented(out, (char *)reasons.data, "    ");
         buffer_free(&reasons);
         buffer_free(&names);
@@ -526,9 +526,10 @@ static void print_check_text(struct cli *c, const struct check_state *k, const h
         if (!c->given[OPTION_MODEL] && !k->own_json)
             (k->models.count ? print_run_models : print_detected_model)(k, out);
         if (order_lost)
-            fprintf(out,
-                    "note: events with the same time as the event before them: %lu; harrow treats them as concurrent\n",
-                    order_lost);
+            print_fitted(
+                out,
+                "note: events with the same time as the event before them: %lu; harrow treats them as concurrent\n",
+                order_lost);
         if (k->info.run && strcmp(k->info.state, "done") != 0)
             fprintf(out, "the run %s %s; harrow checks the part that was recorded\n",
                     strcmp(k->info.state, "failed") == 0 ? "has" : "is", k->info.state);
@@ -539,10 +540,12 @@ static void print_check_text(struct cli *c, const struct check_state *k, const h
         }
     }
     if (k->ordered && !c->json && !c->quiet) print_order(k, out);
-    if (k->own.note) fprintf(out, "note     %s\n", k->own.note);
-    print_verdict_lines(out, (enum verdict)harrow_result_verdict(r), library_result_inside(r));
-    fprintf(out, "why      %s%s: %s\n", location_prefix(library_result_inside(r)).text, harrow_result_check(r),
-            harrow_result_detail(r));
+    if (k->own.note) print_fitted(out, "note     %s\n", k->own.note);
+    const struct check_result *inside = library_result_inside(r);
+    char *why = xformat("%s%s: %s", location_prefix(inside).text, harrow_result_check(r), harrow_result_detail(r));
+    fprintf(out, "verdict  %s\n", cli_verdict_text((enum verdict)harrow_result_verdict(r), out));
+    print_why(c, "why      ", inside, why, &(struct failure_story){0});
+    free(why);
     print_remedies(c, r);
     if (!c->quiet && library_remedies(r)->has_open_question && ignores_fields(k)) print_field_form(c, k->history, out);
 }

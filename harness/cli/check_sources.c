@@ -109,7 +109,7 @@ void print_remedies(const struct cli *c, const harrow_result *r) {
     for (const struct remedy *remedy = remedies->all; remedy < remedies->all + remedies->count; remedy++) {
         if (!*remedy->rules) continue;
         char *command = command_with(c, remedy->rules);
-        fprintf(cli_out(c), "if       %s:\n         %s\n", remedy->condition, command);
+        print_fitted(cli_out(c), "if       %s:\n         %s\n", remedy->condition, command);
         free(command);
     }
 }

@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 
+#include "harness/cli/excerpt.h"
 #include "harness/search/run_batch.h"
 #include "history/formats/adapt.h"
 #include "history/formats/import.h"
@@ -153,7 +154,9 @@ int cli_check_mutants(const struct cli *c, size_t first, struct error *e);
 /* Prints ", with a=1 b=2". `time_ns` is the value of --time, which overrides that of `time`, or 0. */
 void print_sets(FILE *out, const struct script_set *sets, size_t count, uint64_t time_ns);
 void print_header(FILE *out, const struct run_options *o);
-void print_verdict_lines(FILE *out, enum verdict verdict, const struct check_result *deciding); /* may be NULL */
+/* Prints the label, the title of a violation, the reason, and the rest of the story. `deciding` may be NULL. */
+void print_why(const struct cli *c, const char *label, const struct check_result *deciding, const char *why,
+               const struct failure_story *story);
 void print_result(const struct cli *c, const struct run_result *r, const struct run_options *o, bool only_verdict);
 void print_notes(const struct cli *c, const struct run_result *r, bool after_checks);
 void print_result_json(const struct run_result *r, const struct run_options *o, const struct repeats *repeats);
@@ -164,10 +167,13 @@ void print_counterexample(const struct cli *c, const struct check_result *r, con
 enum shown_checks { SHOW_NOT_VALID, SHOW_ALL };
 /* Prints a line for each check, and then the explanations of the invalid ones. */
 void print_checks(const struct cli *c, const struct check_result *checks, size_t count, enum shown_checks shown);
+void print_explanations(const struct cli *c, const struct check_result *checks, size_t count, bool cuts);
 /* Prints why `total` operations ended with this status; nothing if total is 0. */
 void print_failures(FILE *out, const struct failures *f, enum op_status status, uint64_t total);
-void print_lost_files(FILE *out, const json_t *files, size_t limit); /* `files` is from lost_files_json */
-typedef int command_function(struct cli *c);                         /* returns the exit status */
+void findings_print(FILE *out, const json_t *findings);
+void note_counts_print(FILE *out, const json_t *result, const char *prefix); /* a line for each of its notes */
+void print_lost_files(FILE *out, const json_t *files, size_t limit);         /* `files` is from lost_files_json */
+typedef int command_function(struct cli *c);                                 /* returns the exit status */
 /* Calls `run`. With --shard, it first sets c->shard, and makes the shard's folder the store. */
 int cli_run_shard(struct cli *c, command_function *run);
 #define COMMAND(name, ...) command_function command_##name;

@@ -1,18 +1,25 @@
-/* Wraps and cuts text so that it fits a screen. */
+/* Wraps and cuts text so that it fits a screen. Lines break only at spaces, and never within a command of harrow, which
+ * the reader may want to copy. */
 #pragma once
 
 #include <stdio.h>
 
+#include "base/base.h"
+
 struct excerpt {
     const char *indent;
     size_t lines;      /* SIZE_MAX for all */
-    size_t rows;       /* how many rows of the screen a line may take; 0 prints it as it is */
+    bool always_wraps; /* otherwise only on a terminal */
     size_t table_line; /* see check_result.table_line */
 };
 
-/* Completes a line that is filled up to `column` with a text, which it breaks at spaces. Further rows start at that
- * column, too. What does not fit into `rows` rows is cut. A word that is longer than a row stays whole. */
-void print_wrapped(FILE *out, const char *text, size_t size, size_t column, size_t rows);
+size_t screen_columns(FILE *out); /* SIZE_MAX unless `out` is a terminal that knows its width */
+
+/* Completes a line that is filled up to `column` with a text. Further rows start at that column, too. */
+void print_wrapped(FILE *out, const char *text, size_t size, size_t column, bool always_wraps);
 
 /* Of a text that has too many lines, prints its table and what follows, or else the start and the end. */
 void print_lines(FILE *out, const char *text, struct excerpt x);
+
+/* Prints whole lines, and wraps them on a terminal. */
+void print_fitted(FILE *out, const char *format, ...) PRINTF_LIKE(2, 3);

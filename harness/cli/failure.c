@@ -17,8 +17,8 @@ void print_followed_cause(const struct cli *c, const struct check_result *checks
     if (causes > 1) fprintf(cli_out(c), "cause    %s\n", cause_label(cause).text);
     for (size_t i = 0; causes > 1 && i < causes; i++) {
         if (strcmp(all[i].text, cause) == 0) continue;
-        fprintf(cli_out(c), "also     %s; to follow that: %s%s%s--cause %zu\n", cause_label(all[i].text).text,
-                run ? "harrow shrink " : "", run ? run : "", run ? " " : "", i + 1);
+        print_fitted(cli_out(c), "also     %s; to follow that: %s%s%s--cause %zu\n", cause_label(all[i].text).text,
+                     run ? "harrow shrink " : "", run ? run : "", run ? " " : "", i + 1);
     }
     free(all);
 }
@@ -40,18 +40,21 @@ static int store_run(const struct cli *c, struct run_options o, struct run_resul
 static void print_shrunk_scenario(const struct cli *c, const struct shrunk *s) {
     FILE *out = cli_out(c);
     uint64_t ops = s->ops - s->final_reads;
-    fprintf(out, "\nThe same failure with %lu node%s, %lu fault%s and %lu operation%s", s->nodes, plural(s->nodes),
-            s->faults, plural(s->faults), ops, plural(ops));
-    if (s->final_reads) fprintf(out, " (and %lu final read%s)", s->final_reads, plural(s->final_reads));
-    fprintf(out, ", found with %lu run%s in %.1f s\n", s->runs, plural(s->runs), s->wall_seconds);
+    char reads[48] = "";
+    if (s->final_reads)
+        snprintf(reads, sizeof reads, " (and %lu final read%s)", s->final_reads, plural(s->final_reads));
+    print_fitted(
+        out, "\nThe same failure with %lu node%s, %lu fault%s and %lu operation%s%s, found with %lu run%s in %.1f s\n",
+        s->nodes, plural(s->nodes), s->faults, plural(s->faults), ops, plural(ops), reads, s->runs, plural(s->runs),
+        s->wall_seconds);
     const char *text = (char *)s->text.data;
     while (!c->verbose && strncmp(text, "--", 2) == 0) text = strchr(text, '\n') + 1; /* these repeat the result */
     if (!c->quiet && s->text.size <= PRINTED_SCENARIO_BYTES_MAX) print_excerpt(c, text, "", SCREEN_LINES * 2 / 3);
     if (s->crashes)
-        fprintf(out, "warning: harrow itself failed in %lu of these runs, so a smaller scenario may exist (%s)\n",
-                s->crashes, s->first_crash.text);
+        print_fitted(out, "warning: harrow itself failed in %lu of these runs, so a smaller scenario may exist (%s)\n",
+                     s->crashes, s->first_crash.text);
     if (*s->undecided && !c->given[OPTION_WRITE])
-        fprintf(out, "note     this scenario may not pass once the bug is fixed (%s)\n", s->undecided);
+        print_fitted(out, "note     this scenario may not pass once the bug is fixed (%s)\n", s->undecided);
 }
 
 static void print_stored_run(const struct cli *c, const struct shrunk *s, const struct run_result *stored) {
@@ -163,8 +166,8 @@ int cli_shrink(const struct cli *c, const struct run_options *o, const char *fol
     if (failed) return s.interrupted ? 0 : -1;
 
     if (o->cause && !cause_is(s.cause, o->cause))
-        fprintf(cli_out(c), "note     the run no longer has its stored cause, so harrow kept this one: %s\n",
-                cause_label(s.cause).text);
+        print_fitted(cli_out(c), "note     the run no longer has its stored cause, so harrow kept this one: %s\n",
+                     cause_label(s.cause).text);
     print_shrunk_scenario(c, &s);
     char *smallest = NULL;
     failed = folder ? save_smallest(c, &s, folder, &smallest, &stored, e) : 0;
@@ -199,8 +202,8 @@ static int shrink_stored_run(struct cli *c, struct replay *r) {
         return cli_fail(EXIT_USAGE, c, &e);
     if (!c->quiet) print_header(cli_out(c), &r->options);
     if (c->given[OPTION_WRITE] && strcmp(basename(r->info.scenario_path), SHRUNK_FILE) == 0)
-        fprintf(cli_out(c),
-                "note     this run is shrunk already; the run that it came from may give a stronger test\n");
+        print_fitted(cli_out(c),
+                     "note     this run is shrunk already; the run that it came from may give a stronger test\n");
     uint64_t deadline_wall_ns = c->given[OPTION_FOR] ? monotonic_ns() + c->number[OPTION_FOR] : 0;
     int failed = cli_shrink(c, &r->options, r->folder, deadline_wall_ns, &result, &e);
     if (result) cli_print_json(c, result);

@@ -40,7 +40,7 @@ static void find_difference(const struct cli *c, const struct run_options *o, co
         return;
     }
     char *command = run_replay_command(o);
-    fprintf(cli_out(c), "note     to see where they differ: %s --repeat 3\n", command);
+    print_fitted(cli_out(c), "note     to see where they differ: %s --repeat 3\n", command);
     free(command);
 }
 
@@ -70,13 +70,18 @@ static void read_stored_failure(const struct cli *c, struct run_result *result) 
     struct error e;
     struct run_info info = {0};
     struct check_row *rows;
+    struct history *history = history_new();
     struct rundb *s = store_find_run(cli_rundb_path(c), result->run_id, true, &info, &e);
     if (s && rundb_checks(s, info.run, &rows, &result->checks_count, &e) == 0) {
         result->checks = run_checks_of_rows(rows, result->checks_count);
         check_rows_free(rows, result->checks_count);
         free(result->why);
         result->why = xstrdup(info.detail);
+        if (rundb_load(s, info.run, history, &e) == 0)
+            result->story = report_story(&(struct report_input){&info, history, result->checks, result->checks_count,
+                                                                .nodes = run_info_nodes(&info)});
     }
+    history_free(history);
     run_info_free(&info);
     rundb_close(s);
 }
@@ -100,12 +105,14 @@ static void show_failure(const struct cli *c, const struct hunt *h, struct run_r
     if (report) snprintf(result->report_path, sizeof result->report_path, "%s", report);
     free(report);
     if (*f->run && !f->differs) read_stored_failure(c, result);
+    const char *title = f->verdict == VERDICT_INVALID ? cause_title(f->cause) : NULL;
+    if (title && !result->checks) result->story.title = xstrdup(title);
 
     if (f->differs)
-        fprintf(out, "\nwarning: two runs with seed %lu differ; %s\n", o.seed,
-                target_of(o.target)->runs_in_process
-                    ? "this is a bug in harrow, please report it"
-                    : "this failure is not reproducible, so harrow does not look for a smaller run");
+        print_fitted(out, "\nwarning: two runs with seed %lu differ; %s\n", o.seed,
+                     target_of(o.target)->runs_in_process
+                         ? "this is a bug in harrow, please report it"
+                         : "this failure is not reproducible, so harrow does not look for a smaller run");
     fprintf(out, "\nseed %lu\n", o.seed);
     struct buffer drawn = {0};
     if (c->verbose && draw_scenario(&o, &drawn, NULL)) fprintf(out, "%s\n", (char *)drawn.data);
@@ -181,11 +188,11 @@ static const char *why_unknown(const json_t *hunt) {
 static void print_verdict(FILE *out, const json_t *hunt) {
     const json_t *untested = json_object_get(hunt, "untested");
     for (size_t i = 0; i < json_array_size(untested); i++)
-        fprintf(out, "%s  %s\n", i ? "" : "not tested:\n", json_string_value(json_array_get(untested, i)));
+        print_fitted(out, "%s  %s\n", i ? "" : "not tested:\n", json_string_value(json_array_get(untested, i)));
     fprintf(out, "verdict  %s: no seed failed%s\n",
             cli_verdict_text(cli_parse_verdict(json_text_at(hunt, "verdict")), out),
             json_integer_at(hunt, "seeds_known") ? ", except by known causes" : "");
-    if (*why_unknown(hunt)) fprintf(out, "why      %s\n", why_unknown(hunt));
+    if (*why_unknown(hunt)) print_fitted(out, "why      %s\n", why_unknown(hunt));
 }
 
 static void print_hunt(const struct cli *c, json_t *hunt) {
@@ -193,10 +200,10 @@ static void print_hunt(const struct cli *c, json_t *hunt) {
     const json_t *more = json_object_get(hunt, UNPRINTED);
     json_int_t runs = json_integer_at(hunt, "seeds_run"), failed = json_integer_at(hunt, "seeds_failed");
     double seconds = json_number_at(hunt, "wall_seconds");
-    fprintf(out, "%lld seed%s from %lld in %.1f s: %.0f per minute, %.0f events/s, %lld operations ok\n", runs,
-            plural((uint64_t)runs), json_integer_at(more, "first_seed"), seconds,
-            json_number_at(hunt, "schedules_per_minute"), json_number_at(hunt, "events") / seconds,
-            json_integer_at(more, "ops_ok"));
+    print_fitted(out, "%lld seed%s from %lld in %.1f s: %.0f per minute, %.0f events/s, %lld operations ok\n", runs,
+                 plural((uint64_t)runs), json_integer_at(more, "first_seed"), seconds,
+                 json_number_at(hunt, "schedules_per_minute"), json_number_at(hunt, "events") / seconds,
+                 json_integer_at(more, "ops_ok"));
     if (!c->quiet) cpu_print(out, json_object_get(hunt, "cpu_seconds"));
     findings_print(out, json_object_get(hunt, "findings"));
     if (json_true_at(hunt, "interrupted")) fprintf(out, "interrupted\n");
@@ -206,11 +213,11 @@ static void print_hunt(const struct cli *c, json_t *hunt) {
         cli_print_text(c, "results.missed_moments", json_object_get(hunt, "moments"));
     const json_t *coverage = json_object_get(hunt, "coverage");
     if (!c->quiet && json_is_object(coverage)) {
-        fputs(render_text("hunt.coverage", coverage), out);
+        print_indented(out, render_text("hunt.coverage", coverage), "");
         if (!failed || c->given[OPTION_KEEP_GOING]) fputs(render_text("hunt.unreached", coverage), out);
     }
     cli_print_text(c, "results.unknown_seeds", hunt);
-    fputs(json_text_at(more, "failed_tests"), out);
+    print_indented(out, json_text_at(more, "failed_tests"), "");
     note_counts_print(out, hunt, "note     ");
     if (!failed) print_verdict(out, hunt);
     fflush(out); /* show the summary now: repeating and shrinking may take long, or fail */
@@ -223,10 +230,14 @@ static int write_junit(const char *path, json_t *hunt, struct error *e) {
     json_t *cases = json_array();
     json_object_foreach(json_object_get(hunt, "causes"), cause, group) {
         uint64_t count = (uint64_t)json_integer_at(group, "count");
-        char *detail = xformat("seed %lld  %s\n  %s\n%lu seed%s failed like this\n", json_integer_at(group, "seed"),
-                               json_text_at(group, "why"), json_text_at(replays, cause), count, plural(count));
-        json_array_append_new(cases, test_case_json(file, cause, 0, CASE_FAILED, detail));
+        const char *title = json_string_at(group, "title");
+        char *name = title ? xformat("%s (%s)", title, json_text_at(group, "id")) : xstrdup(cause);
+        char *detail = xformat("%s%sseed %lld: %s\n  %s\n%lu seed%s failed like this\n", title ? title : "",
+                               title ? ", " : "", json_integer_at(group, "seed"), json_text_at(group, "why"),
+                               json_text_at(replays, cause), count, plural(count));
+        json_array_append_new(cases, test_case_json(file, name, 0, CASE_FAILED, detail));
         free(detail);
+        free(name);
     }
     json_object_foreach(json_object_get(hunt, "known"), cause, group) {
         uint64_t count = (uint64_t)json_integer_at(group, "count");
@@ -336,7 +347,8 @@ static int choose_node_workload(const struct cli *c, struct source *source, stru
         const char *found = prepare_process(o, e) ? NULL : hunt_find_workload(o, e);
         if (!found) return -1;
         source->sets[o->sets_count++] = (struct script_set){"workload", found};
-        fprintf(cli_out(c), "note     the node serves the workload %s; --set workload=NAME chooses another\n", found);
+        print_fitted(cli_out(c), "note     the node serves the workload %s; --set workload=NAME chooses another\n",
+                     found);
     }
     if (!sets_find(o->sets, o->sets_count, "faults")) note_counts_add(&h->batch.notes, NOTE_FAULTS_LEFT_OUT, NULL);
     return 0;
@@ -419,9 +431,9 @@ static int prepare_hunt(const struct cli *c, struct source *source, struct hunt 
         fflush(cli_out(c));
     }
     if (!c->arguments_count && c->given[OPTION_TIME] && !sets_find(o->sets, o->sets_count, "time"))
-        fprintf(cli_out(c),
-                "note     --time only moves the end of each run; --set time=%g also plans the faults for it\n",
-                (double)o->time_ns / 1e9);
+        print_fitted(cli_out(c),
+                     "note     --time only moves the end of each run; --set time=%g also plans the faults for it\n",
+                     (double)o->time_ns / 1e9);
     if (cli_check_write_option(c, o, e) || scenario_check(o, NULL, e)) return -1;
     if (leaves_out_overload(c, o)) note_counts_add(&h->batch.notes, NOTE_NO_FOCUSED_RUNS, NULL);
     if (prepare_process(o, e)) return -1;

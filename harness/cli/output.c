@@ -5,13 +5,13 @@
 #include <sys/param.h>
 
 #include "base/program_output.h"
-#include "harness/cli/excerpt.h"
+#include "harness/run/judge/judge.h"
 #include "harness/run/result/services.h"
 #include "reports/console.h"
 #include "reports/render.h"
 
 #define EXPLANATION_LINES 9u /* what is left of a screen beside the result of a run */
-#define DETAIL_ROWS 2u       /* for each check that does not decide the verdict */
+#define LABEL "         "    /* as wide as "verdict  " */
 
 int cli_fail(int status, const struct cli *c, const struct error *e) {
     const char *name = c && c->command ? c->command->name : NULL;
@@ -71,9 +71,11 @@ bool cli_cuts_results(const struct cli *c) {
 }
 
 void cli_print_text(const struct cli *c, const char *printer, json_t *result) {
-    json_t *call = json_pack("{s:s+, s:O, s:b, s:b}", "printer", "harness.cli.", printer, "result", result, "brief",
-                             cli_is_brief(c), "verbose", c->verbose);
-    fputs(render_text("terminal.print", call), cli_out(c));
+    FILE *out = cli_out(c);
+    json_t *columns = screen_columns(out) == SIZE_MAX ? NULL : json_integer((json_int_t)screen_columns(out));
+    json_t *call = json_pack("{s:s+, s:O, s:b, s:b, s:o*}", "printer", "harness.cli.", printer, "result", result,
+                             "brief", cli_is_brief(c), "verbose", c->verbose, "columns", columns);
+    print_indented(out, render_text("terminal.print", call), "");
     json_decref(call);
 }
 
@@ -95,10 +97,16 @@ void print_sets(FILE *out, const struct script_set *sets, size_t count, uint64_t
 
 void print_header(FILE *out, const struct run_options *o) {
     const char *name = strcmp(o->scenario_name, "harness/hunt/anything.lua") ? o->scenario_name : "generated scenarios";
-    fprintf(out, "%s on %s%s%s in the %s world", name, o->target, *o->mutant ? " with mutant " : "", o->mutant,
+    char *text;
+    size_t size;
+    FILE *line = open_memstream(&text, &size);
+    if (!line) return;
+    fprintf(line, "%s on %s%s%s in the %s world", name, o->target, *o->mutant ? " with mutant " : "", o->mutant,
             o->world);
-    print_sets(out, o->sets, o->sets_count, o->time_ns);
-    fputc('\n', out);
+    print_sets(line, o->sets, o->sets_count, o->time_ns);
+    fclose(line);
+    print_indented(out, text, "");
+    free(text);
 }
 
 void print_indented(FILE *out, const char *text, const char *indent) {
@@ -114,12 +122,12 @@ void print_counterexample(const struct cli *c, const struct check_result *r, con
                 (struct excerpt){indent, cli_is_brief(c) ? lines : SIZE_MAX, .table_line = r->table_line});
 }
 
-/* Completes the current line with a text. Further lines of the text are indented, so that they cannot be mistaken for
- * harrow's own output. */
-static void finish_line(FILE *out, const char *text) {
+/* Completes a line that is filled up to `column` with a text. Further lines of the text are indented, so that they
+ * cannot be mistaken for harrow's own output. */
+static void finish_line(FILE *out, const char *text, size_t column, bool always_wraps) {
     size_t size = strcspn(text, "\n");
-    fprintf(out, "%.*s\n", (int)size, text);
-    print_indented(out, text + size + (text[size] == '\n'), "         ");
+    print_wrapped(out, text, size, column, always_wraps);
+    print_indented(out, text + size + (text[size] == '\n'), LABEL);
 }
 
 /* Returns the column at which the detail follows. */
@@ -135,12 +143,12 @@ static int longest_name(const struct check_result *checks, size_t count) {
     return width;
 }
 
-static void print_explanations(const struct cli *c, const struct check_result *checks, size_t count, bool cuts) {
+void print_explanations(const struct cli *c, const struct check_result *checks, size_t count, bool cuts) {
     for (const struct check_result *k = checks; k < checks + count; k++) {
         if ((k->verdict != VERDICT_INVALID && !check_has(k, TRAIT_SHOWS_OUTPUT)) || !k->explanation || !*k->explanation)
             continue;
         struct excerpt x = {"    ", SIZE_MAX};
-        if (cuts && k->verdict != VERDICT_VALID) x = (struct excerpt){"    ", EXPLANATION_LINES, 2, k->table_line};
+        if (cuts && k->verdict != VERDICT_VALID) x = (struct excerpt){"    ", EXPLANATION_LINES, true, k->table_line};
         fprintf(cli_out(c), "\n%s:\n", k->name);
         print_lines(cli_out(c), k->explanation, x);
     }
@@ -151,14 +159,18 @@ void print_checks(const struct cli *c, const struct check_result *checks, size_t
     int width = longest_name(checks, count);
     for (const struct check_result *k = checks; k < checks + count; k++) {
         if (shown == SHOW_NOT_VALID && k->verdict == VERDICT_VALID) continue;
-        print_check_name(out, k, width);
-        finish_line(out, k->detail);
+        finish_line(out, k->detail, print_check_name(out, k, width), false);
     }
     print_explanations(c, checks, count, cli_is_brief(c));
 }
 
-/* Nothing that limits a valid verdict is cut. A run that is not valid has its answer in `why`, so the deciding check
- * does not repeat it, and the valid checks are only named. */
+static bool have_same_outage(const struct check_result *a, const struct check_result *b) {
+    struct outage x, y;
+    return outage_of(a, &x) && outage_of(b, &y) && x.wait.start_ns == y.wait.start_ns && strcmp(a->part, b->part) == 0;
+}
+
+/* A run that is not valid has its answer in `why`, so the deciding check does not repeat it, and the valid checks are
+ * only named. Each check measures another part of an outage, so only the deciding one describes it. */
 static void print_main_checks(const struct cli *c, const struct run_result *r) {
     FILE *out = cli_out(c);
     bool is_valid = r->verdict == VERDICT_VALID;
@@ -170,18 +182,17 @@ static void print_main_checks(const struct cli *c, const struct run_result *r) {
             buffer_printf(&names, "%s%s", names.size ? ", " : "", k->name);
             continue;
         }
-        size_t column = print_check_name(out, k, width), size = strcspn(k->detail, "\n");
-        bool is_in_why = !is_valid && k == run_deciding_check(r);
-        if (is_in_why)
-            fputs("see `why` below; --verbose prints all details\n", out);
-        else
-            print_wrapped(out, k->detail, size, column, is_valid ? SIZE_MAX : DETAIL_ROWS);
-        if (!is_in_why && k->detail[size]) print_indented(out, k->detail + size + 1, "         ");
+        const char *detail = k->detail;
+        if (!is_valid && k == run_deciding_check(r))
+            detail = "see `why` below; --verbose prints all details";
+        else if (!is_valid && have_same_outage(k, run_deciding_check(r)))
+            detail = "the same outage";
+        finish_line(out, detail, print_check_name(out, k, width), true);
     }
 
     if (names.size) {
         fputs("  valid: ", out);
-        print_wrapped(out, (const char *)names.data, names.size, strlen("  valid: "), SIZE_MAX);
+        print_wrapped(out, (const char *)names.data, names.size, strlen("  valid: "), true);
     }
     buffer_free(&names);
     print_explanations(c, r->checks, r->checks_count, true);
@@ -208,8 +219,8 @@ static void print_run_checks(const struct cli *c, const struct run_result *r) {
 void print_failures(FILE *out, const struct failures *f, enum op_status status, uint64_t total) {
     if (total == 0) return;
     struct buffer text = {0};
-    failures_print(f, status, total, &text);
-    fprintf(out, "    %s: %s\n", status == OP_FAIL ? "failed" : "unknown outcome", (const char *)text.data);
+    failures_explain(f, status, total, &text);
+    print_fitted(out, "    %s: %s\n", status == OP_FAIL ? "failed" : "unknown outcome", (const char *)text.data);
     buffer_free(&text);
 }
 
@@ -217,31 +228,55 @@ void print_lost_files(FILE *out, const json_t *files, size_t limit) {
     size_t count = json_array_size(files);
     for (size_t i = 0; i < count && i < limit; i++) {
         const json_t *f = json_array_get(files, i);
-        fprintf(out, "    power loss of %s at %.3f s: %s %s\n", json_text_at(f, "node"), json_number_at(f, "time"),
-                json_text_at(f, "file"), json_text_at(f, "what"));
+        print_fitted(out, "    power loss of %s at %.3f s: %s %s\n", json_text_at(f, "node"), json_number_at(f, "time"),
+                     json_text_at(f, "file"), json_text_at(f, "what"));
     }
     if (count > limit) fprintf(out, "    and %zu more; `harrow show` lists them\n", count - limit);
 }
 
-void print_verdict_lines(FILE *out, enum verdict verdict, const struct check_result *deciding) {
-    fprintf(out, "verdict  %s\n", cli_verdict_text(verdict, out));
-    /* Other checks give their reason in words, but a check of transactions gives code names such as G1c. */
-    if (verdict == VERDICT_INVALID && deciding && deciding->consistency && *deciding->anomaly)
-        fprintf(out, "anomaly  %s\n", deciding->anomaly);
+void findings_print(FILE *out, const json_t *findings) {
+    struct buffer text = {0};
+    findings_describe(findings, &text);
+    print_indented(out, (const char *)text.data, "");
+    buffer_free(&text);
+}
+
+void note_counts_print(FILE *out, const json_t *result, const char *prefix) {
+    const json_t *note;
+    size_t i;
+    json_array_foreach(json_object_get(result, "notes"), i, note) print_fitted(out, "%s%s\n", prefix, note_line(note));
+}
+
+void print_why(const struct cli *c, const char *label, const struct check_result *deciding, const char *why,
+               const struct failure_story *story) {
+    char cause[CAUSE_BYTES] = "";
+    if (deciding) cause_of_check(deciding, cause);
+    const char *title = story->title ? story->title : cause_title(cause);
+    struct buffer text = {0};
+    if (title) buffer_printf(&text, "%s: ", title);
+    if (deciding && story->reason && cli_cuts_results(c))
+        buffer_printf(&text, "%s%s: %s", location_prefix(deciding).text, deciding->name, story->reason);
+    else
+        buffer_printf(&text, "%s", why);
+
+    FILE *out = cli_out(c);
+    fputs(label, out);
+    finish_line(out, (const char *)text.data, strlen(label), false);
+    print_lines(out, story->sentences, (struct excerpt){text_printf("%*s", (int)strlen(label), ""), SIZE_MAX, true});
+    buffer_free(&text);
 }
 
 /* Failed operations and lost writes are normal under faults. So on a terminal, a valid run shows only what limits its
  * verdict. The JSON, the report and --verbose have the rest. */
 static void print_run_details(const struct cli *c, const struct run_result *r) {
     FILE *out = cli_out(c);
-    bool calm = cli_is_brief(c) && r->verdict == VERDICT_VALID, cuts = cli_cuts_results(c);
-    if (!calm) {
+    bool calm = cli_is_brief(c) && r->verdict == VERDICT_VALID;
+    if (!calm || (r->failures.count && r->failures.items[0].is_expected))
         print_failures(out, &r->failures, OP_FAIL, r->ops_fail);
-        print_failures(out, &r->failures, OP_INFO, r->ops_info);
-    }
+    if (!calm) print_failures(out, &r->failures, OP_INFO, r->ops_info);
     if (r->messages.clients)
-        fprintf(out, "    messages: %lu of clients, %lu between servers (%.2f per operation)\n", r->messages.clients,
-                r->messages.servers, run_per_operation(r, r->messages.servers));
+        print_fitted(out, "    messages: %lu of clients, %lu between servers (%.2f per operation)\n",
+                     r->messages.clients, r->messages.servers, run_per_operation(r, r->messages.servers));
     if (!calm) {
         report_changes(out, r->changes, 3);
         print_lost_files(out, r->lost_files, 5);
@@ -249,11 +284,7 @@ static void print_run_details(const struct cli *c, const struct run_result *r) {
     if (!calm || findings_first(r->findings, FINDING_WRONG_ANSWER)) findings_print(out, r->findings);
 
     print_run_checks(c, r);
-    if (!r->outages) return;
-
-    /* If there is no room for all lines, the first ones are kept. */
-    fputc('\n', out);
-    print_lines(out, r->outages, cuts ? (struct excerpt){"", EXPLANATION_LINES, 1, 1} : (struct excerpt){"", SIZE_MAX});
+    if (r->outages && !cli_cuts_results(c)) print_fitted(out, "\n%s", r->outages);
 }
 
 void print_notes(const struct cli *c, const struct run_result *r, bool after_checks) {
@@ -263,10 +294,7 @@ void print_notes(const struct cli *c, const struct run_result *r, bool after_che
         const char *note = r->notes.items[i].text;
         if (r->notes.items[i].is_in_check && has_whole_checks) continue;
         fputs("note     ", out);
-        if (cli_cuts_results(c) && !strchr(note, '`')) /* a command stays on one line, so that it can be copied */
-            print_wrapped(out, note, strlen(note), strlen("note     "), SIZE_MAX);
-        else
-            fprintf(out, "%s\n", note);
+        print_wrapped(out, note, strlen(note), strlen(LABEL), cli_cuts_results(c));
     }
 }
 
@@ -274,7 +302,7 @@ void print_result(const struct cli *c, const struct run_result *r, const struct 
     FILE *out = cli_out(c);
     bool simulated = !world_is_real_time(o->world);
     if (!only_verdict) {
-        fprintf(
+        print_fitted(
             out,
             "%lu operation%s ok, %lu failed, %lu with unknown outcome; %lu fault%s; ran for %.1f %sseconds in %.2f s\n",
             r->ops_ok, plural(r->ops_ok), r->ops_fail, r->ops_info, r->faults, plural(r->faults), r->virtual_seconds,
@@ -286,9 +314,8 @@ void print_result(const struct cli *c, const struct run_result *r, const struct 
         cpu_print(out, r->cpu);
     }
     print_notes(c, r, !only_verdict);
-    print_verdict_lines(out, r->verdict, run_deciding_check(r));
-    fputs("why      ", out);
-    finish_line(out, r->why);
+    fprintf(out, "verdict  %s\n", cli_verdict_text(r->verdict, out));
+    print_why(c, "why      ", run_deciding_check(r), r->why, &r->story);
     if (*r->report_path) fprintf(out, "report   %s\n", r->report_path);
     char *replay = run_replay_command(o);
     fprintf(out, "replay   %s%s\n", replay, simulated ? "" : "  # in real time, so the run will differ");

@@ -89,7 +89,7 @@ function results.targets(out, targets)
   for _, target in ipairs(targets) do
     if out.brief and #targets > 1 then
       local line = ("%-14s %s%s"):format(target.name, target.missing and "(not installed) " or "", target.doc)
-      out:line("%s", #line > 80 and line:sub(1, 77):gsub(" %S*$", " ...") or line)
+      out:line("%s", #line > out.columns and line:sub(1, out.columns - 3):gsub(" %S*$", " ...") or line)
     else
       out:line("%-14s %s%s", target.name, target.doc, target.missing and " (" .. target.missing .. ")" or "")
       print_settings(out, target.settings)

@@ -18,8 +18,8 @@ static void show_progress(void *unused, double fraction, const struct history *h
 static void print_violation(void *cli, uint64_t time_ns, const char *check, const char *detail) {
     const struct cli *c = cli;
     FILE *out = cli_out(c);
-    fprintf(out, "violation found at %.1f s: %s: %.*s\n", ns_to_seconds(time_ns), check, (int)strcspn(detail, "\n"),
-            detail);
+    print_fitted(out, "violation found at %.1f s: %s: %.*s\n", ns_to_seconds(time_ns), check,
+                 (int)strcspn(detail, "\n"), detail);
     if (c->given[OPTION_HOSTS])
         fputs("    the verdict is still unknown if a host is lost or late before the end\n", out);
     if (!c->given[OPTION_FAIL_FAST])
@@ -72,7 +72,8 @@ static int run_and_print(struct cli *c, struct run_options *o) {
     print_result(c, &result, o, c->quiet);
     if (!world_is_real_time(o->world)) print_next_command(c, &result); /* `explain` must repeat the run */
     if (result.is_regression && result.verdict != VERDICT_INVALID)
-        fprintf(out, "note     one seed does not show a fix; `harrow test` runs all seeds of this regression test\n");
+        print_fitted(out,
+                     "note     one seed does not show a fix; `harrow test` runs all seeds of this regression test\n");
     if (repeated) repeats_print(out, &repeats);
     bool unfinished = repeats.runs < c->number[OPTION_REPEAT];
     if (unfinished && interrupt_count)

@@ -4,6 +4,7 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "harness/run/judge/judge.h"
 #include "harness/run/result/services.h"
 #include "history/member_samples.h"
 
@@ -37,15 +38,13 @@ static void free_run(struct stored_run *r) {
 }
 
 static void print_run_info(const struct run_info *i) {
-    printf("run       %s, started %s, %s\n", i->run, i->started_at, i->state);
-    printf("scenario  %s on %s%s%s in the %s world, %u node%s, seed %lu\n", i->scenario_path, i->target,
-           *i->mutant ? " with mutant " : "", i->mutant, i->world, run_info_nodes(i), plural(run_info_nodes(i)),
-           i->seed);
+    print_fitted(stdout, "run       %s, started %s, %s\n", i->run, i->started_at, i->state);
+    print_fitted(stdout, "scenario  %s on %s%s%s in the %s world, %u node%s, seed %lu\n", i->scenario_path, i->target,
+                 *i->mutant ? " with mutant " : "", i->mutant, i->world, run_info_nodes(i), plural(run_info_nodes(i)),
+                 i->seed);
     if (strcmp(i->state, "done") == 0)
-        printf("duration  %.1f simulated seconds in %.2f s; %lu events, trace hash %016lx\n", i->virtual_seconds,
-               i->wall_seconds, i->events, i->trace_hash);
-    if (*i->verdict)
-        printf("verdict   %s\nwhy       %s\n", cli_verdict_text(cli_parse_verdict(i->verdict), stdout), i->detail);
+        print_fitted(stdout, "duration  %.1f simulated seconds in %.2f s; %lu events, trace hash %016lx\n",
+                     i->virtual_seconds, i->wall_seconds, i->events, i->trace_hash);
 }
 
 static void add_causes(const struct stored_run *r, json_t *root) {
@@ -64,9 +63,9 @@ static void print_causes(const struct stored_run *r) {
     for (size_t i = 0, count = causes_of_checks(r->checks, r->rows_count, &all); i < count; i++) {
         struct cause_text label = cause_label(all[i].text);
         if (count == 1)
-            printf("cause     %s\n", label.text);
+            print_fitted(stdout, "cause     %s\n", label.text);
         else
-            printf("cause %-3zu %s%s\n", i + 1, label.text, i ? "" : "; the run stands for this one");
+            print_fitted(stdout, "cause %-3zu %s%s\n", i + 1, label.text, i ? "" : "; the run stands for this one");
     }
     free(all);
 }
@@ -74,7 +73,7 @@ static void print_causes(const struct stored_run *r) {
 static void print_operation_table(const struct stored_run *r) {
     struct buffer table = {0};
     report_operation_table(&(struct report_input){&r->info, r->history, .main_ns = run_info_main_ns(&r->info)}, &table);
-    printf("\n%s", (const char *)table.data);
+    print_fitted(stdout, "\n%s", (const char *)table.data);
     buffer_free(&table);
 }
 
@@ -124,14 +123,26 @@ static struct report_input input_of(const struct stored_run *r) {
 static void print_outages(const struct stored_run *r) {
     struct report_input in = input_of(r);
     char *text = report_outages_text(&in);
-    if (text) printf("\n%s", text);
+    if (text) print_fitted(stdout, "\n%s", text);
     free(text);
+}
+
+static void print_verdict(const struct cli *c, const struct stored_run *r) {
+    struct report_input in = input_of(r);
+    struct failure_story story = report_story(&in);
+    printf("verdict   %s\n", cli_verdict_text(cli_parse_verdict(r->info.verdict), stdout));
+    print_why(c, "why       ", deciding_check(r->checks, r->rows_count), r->info.detail, &story);
+    story_free(&story);
 }
 
 static void show_text(struct cli *c, const struct stored_run *r) {
     print_run_info(&r->info);
+    if (*r->info.verdict) print_verdict(c, r);
     print_causes(r);
-    if (c->verbose) print_checks(c, r->checks, r->rows_count, SHOW_ALL);
+    if (c->verbose)
+        print_checks(c, r->checks, r->rows_count, SHOW_ALL);
+    else
+        print_explanations(c, r->checks, r->rows_count, false);
     print_outages(r);
     print_operation_table(r);
     print_failure_reasons(r);

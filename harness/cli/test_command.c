@@ -3,6 +3,7 @@
 #include "harness/cli/cli.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 
 #include "base/clock.h"
@@ -10,6 +11,7 @@
 
 #define TOLERANCE_DEFAULT_PERCENT 5u
 #define TESTS_ON_SCREEN 20u /* of a larger suite, brief output leaves out the tests that simply pass */
+#define ROW_COLUMNS 46u     /* of a test's row, after its name */
 
 struct test_command {
     const struct cli *c;
@@ -18,25 +20,36 @@ struct test_command {
     int interrupts_seen;
 };
 
-static void describe_seeds(const json_t *seeds, struct buffer *out) {
+/* A CI server shows the first line in its lists, so there the title comes before the seed. */
+enum audience { FOR_TERMINAL, FOR_CI };
+
+static void describe_seeds(const json_t *seeds, enum audience audience, struct buffer *out) {
     size_t i;
     const json_t *seed;
     json_array_foreach(seeds, i, seed) {
-        const char *report = json_string_at(seed, "report"), *from_folder = json_string_at(seed, "replay_folder");
-        buffer_printf(out, "seed %lld  %s\n  %s\n", json_integer_at(seed, "seed"), json_text_at(seed, "why"),
-                      json_text_at(seed, "replay"));
-        if (report) buffer_printf(out, "  %s\n", report);
-        if (from_folder) buffer_printf(out, "  %s\n", from_folder);
+        const char *title = json_string_at(seed, "cause_title"), *report = json_string_at(seed, "report");
+        if (title && audience == FOR_CI)
+            buffer_printf(out, "%s, seed %lld: ", title, json_integer_at(seed, "seed"));
+        else
+            buffer_printf(out, "seed %lld  %s%s", json_integer_at(seed, "seed"), title ? title : "", title ? ": " : "");
+        buffer_printf(out, "%s\n", json_text_at(seed, "why"));
         const json_t *causes = json_object_get(seed, "cause_ids");
         for (size_t k = 0; k < json_array_size(causes); k++)
             buffer_printf(out, "  %s %s\n", k ? "and" : "failed by",
                           cause_label(json_string_value(json_array_get(causes, k))).text);
+
+        const char *from_folder = json_string_at(seed, "replay_folder");
+        const char *explain = json_string_at(json_object_get(seed, UNPRINTED), "explain");
+        buffer_printf(out, "  %s\n", json_text_at(seed, "replay"));
+        if (report) buffer_printf(out, "  %s\n", report);
+        if (from_folder && (audience == FOR_CI || !explain)) buffer_printf(out, "  %s\n", from_folder);
+        if (explain) buffer_printf(out, "  %s  # finds the cause\n", explain);
     }
 }
 
 /* Describes the problems of a test that do not belong to a single seed's result. */
 static void describe_problems(const json_t *more, struct buffer *out) {
-    describe_seeds(json_object_get(more, "running"), out);
+    describe_seeds(json_object_get(more, "running"), FOR_CI, out);
     buffer_printf(out, "%s", json_text_at(more, "problem"));
 }
 
@@ -57,13 +70,13 @@ static json_t *first_of_each_kind(const json_t *failures) {
     return firsts;
 }
 
-static struct buffer describe_test(const json_t *test, bool with_repeats) {
+static struct buffer describe_test(const json_t *test, enum audience audience, bool with_repeats) {
     struct buffer out = {0};
     json_t *failures = json_object_get(test, "failures");
     failures = with_repeats ? json_incref(failures) : first_of_each_kind(failures);
     json_int_t all = json_integer_at(json_object_get(test, UNPRINTED), "not_passed");
     size_t others = (size_t)all - json_array_size(failures);
-    describe_seeds(failures, &out);
+    describe_seeds(failures, audience, &out);
     if (others)
         buffer_printf(&out, "and %zu more seed%s%s\n", others, plural(others), with_repeats ? "" : " (see --verbose)");
     json_decref(failures);
@@ -80,7 +93,7 @@ static bool is_weak(const json_t *test) {
 }
 
 static int name_width(const json_t *test) {
-    return json_object_get(test, "target") ? 50 : 36;
+    return (int)MIN(json_object_get(test, "target") ? 50u : 36u, screen_columns(stdout) - ROW_COLUMNS);
 }
 
 static void print_test(FILE *out, const json_t *test, bool verbose) {
@@ -91,17 +104,21 @@ static void print_test(FILE *out, const json_t *test, bool verbose) {
     fprintf(out, "%-*s %4lld seed%-1s  %6lld ops/run  %6.1f s  %s", name_width(test), json_text_at(more, "name"), seeds,
             plural((uint64_t)seeds), json_integer_at(more, "ops_ok_mean"), json_number_at(test, "seconds"),
             cli_verdict_text(cli_parse_verdict(json_text_at(test, "verdict")), out));
-    if (json_string_at(more, "as_expected")) fprintf(out, " (%s)", json_string_at(more, "as_expected"));
-    if (is_weak(test)) fprintf(out, " (weak)");
-    if (json_true_at(more, "expected_elsewhere")) fprintf(out, " (the expected failure is left to the other shards)");
+    struct buffer remarks = {0};
+    if (json_string_at(more, "as_expected")) buffer_printf(&remarks, " (%s)", json_string_at(more, "as_expected"));
+    if (is_weak(test)) buffer_printf(&remarks, " (weak)");
+    if (json_true_at(more, "expected_elsewhere"))
+        buffer_printf(&remarks, " (the expected failure is left to the other shards)");
     if (invalid || undecided || broken)
-        fprintf(out, " (%lld invalid, %lld undecided, %lld not completed)", invalid, undecided, broken);
-    fputc('\n', out);
+        buffer_printf(&remarks, " (%lld invalid, %lld undecided, %lld not completed)", invalid, undecided, broken);
+    bool fits = (size_t)name_width(test) + ROW_COLUMNS + remarks.size <= screen_columns(out);
+    print_fitted(out, "%s%s\n", fits || !remarks.size ? "" : "\n   ", remarks.size ? (char *)remarks.data : "");
+    buffer_free(&remarks);
     print_indented(out, json_string_at(more, "regression"), "    ");
     print_indented(out, json_string_at(more, "expected_note"), "    ");
     print_indented(out, json_string_at(more, "exercises"), "    ");
     findings_print(out, json_object_get(test, "findings"));
-    struct buffer lines = describe_test(test, verbose);
+    struct buffer lines = describe_test(test, FOR_TERMINAL, verbose);
     print_indented(out, (char *)lines.data, "    ");
     buffer_free(&lines);
 }
@@ -156,7 +173,7 @@ static void log_test(const struct cli *c, const struct run_options *o, const jso
     }
     const json_t *more = json_object_get(test, UNPRINTED);
     json_int_t baseline = json_integer_at(more, "baseline");
-    struct buffer why = describe_test(test, true);
+    struct buffer why = describe_test(test, FOR_CI, true);
     why.size = strcspn((char *)why.data, "\n"); /* the first line */
     buffer_printf(&why, "%s%s", why.size ? "\n" : "", json_text_at(more, "as_expected"));
     buffer_printf(&why, "%s%s", json_text_at(more, "regression"), json_text_at(more, "exercises"));
@@ -197,7 +214,7 @@ static void add_seed_cases(json_t *cases, const json_t *test, const json_t *more
         struct buffer detail = {0};
         char suffix[32];
         snprintf(suffix, sizeof suffix, " seed %lld", json_integer_at(run, "seed"));
-        describe_seeds(failures, &detail);
+        describe_seeds(failures, FOR_CI, &detail);
         add_case(cases, test, suffix, json_number_at(run, "seconds"), json_integer_at(run, "result"), detail, failures);
     }
     if (!json_string_at(more, "problem")) return;
@@ -211,7 +228,7 @@ static void add_test_cases(json_t *cases, const json_t *test) {
     if (json_object_get(more, "runs")) {
         add_seed_cases(cases, test, more);
     } else {
-        struct buffer detail = describe_test(test, true);
+        struct buffer detail = describe_test(test, FOR_CI, true);
         buffer_printf(&detail, "%s", json_text_at(more, "regression"));
         if (json_string_at(more, "as_expected"))
             buffer_printf(&detail, "%s\n%s", json_string_at(more, "as_expected"), json_text_at(more, "expected_note"));

@@ -14,6 +14,7 @@
 #include "harness/script/script.h"
 #include "history/failures.h"
 #include "history/rundb/rundb.h"
+#include "reports/reports.h"
 #include "targets/target.h"
 
 struct run_result;
@@ -135,13 +136,14 @@ struct run_result {
     char report_path[512]; /* "" if no report was written */
     struct notes notes;
     uint64_t ops_ok, ops_fail, ops_info, faults;
-    struct failures failures; /* why operations did not end ok */
-    char *outages;            /* of a stored run: as report_outages_text returns */
-    json_t *lost_files;       /* as lost_files_json returns */
-    json_t *findings;         /* as findings_json returns */
-    json_t *test_failures;    /* as failure_groups_json returns, or NULL without test commands */
-    json_t *cpu;              /* as in struct world_activity */
-    json_t *changes;          /* as history_changes returns */
+    struct failures failures;   /* why operations did not end ok */
+    struct failure_story story; /* of a stored run */
+    char *outages;              /* of a stored run: as report_outages_text returns */
+    json_t *lost_files;         /* as lost_files_json returns */
+    json_t *findings;           /* as findings_json returns */
+    json_t *test_failures;      /* as failure_groups_json returns, or NULL without test commands */
+    json_t *cpu;                /* as in struct world_activity */
+    json_t *changes;            /* as history_changes returns */
     json_t *programs;      /* the third-party programs that the nodes ran, each as program_describe returns; or NULL */
     json_t *services;      /* as services_json returns */
     json_t *hosts, *links; /* NULL unless the run was on several machines */
@@ -225,7 +227,7 @@ json_t *lost_files_json(const struct history *h);
 json_t *findings_json(const struct history *h);
 const json_t *findings_first(const json_t *findings, enum finding_kind kind); /* NULL if there is none */
 void finding_describe(const json_t *finding, struct buffer *out);
-void findings_print(FILE *out, const json_t *findings); /* prints indented lines */
+void findings_describe(const json_t *findings, struct buffer *out); /* appends indented lines */
 /* Returns the command line that repeats the run. The caller frees it. */
 char *run_replay_command(const struct run_options *o);
 char *run_settings(const struct run_options *o); /* returns the options after --seed, such as " --set nodes=3" */

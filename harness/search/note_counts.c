@@ -172,12 +172,6 @@ void note_counts_report(const json_t *all, json_t *result) {
     free((void *)sorted);
 }
 
-void note_counts_print(FILE *out, const json_t *result, const char *prefix) {
-    const json_t *note;
-    size_t i;
-    json_array_foreach(json_object_get(result, "notes"), i, note) fprintf(out, "%s%s\n", prefix, note_line(note));
-}
-
 bool notes_claim_run(struct tally *claimed, const struct run_result *r) {
     bool is_new = false;
     for (const struct note *n = r->notes.items; n && n < r->notes.items + r->notes.count; n++) {

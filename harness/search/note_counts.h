@@ -23,7 +23,6 @@ void note_counts_merge(json_t **all, const json_t *part, const char *name); /* `
 
 /* Sets the keys `notes` and `warnings` of a result. `all` may be NULL. */
 void note_counts_report(const json_t *all, json_t *result);
-void note_counts_print(FILE *out, const json_t *result, const char *prefix); /* a line for each of its notes */
 
 /* In a worker: whether the run has a note with NOTE_KEEPS_RUN that no earlier call has seen. */
 bool notes_claim_run(struct tally *claimed, const struct run_result *r);

@@ -193,6 +193,12 @@ static json_t *picture_json(json_t *ops, const struct history *h, const struct p
                      raw_text(p->conclusion));
 }
 
+/* A result of a release without ids has only the wording of its cause. */
+static const char *title_of(const struct check_result *c) {
+    const char *title = cause_title(*c->crash ? c->crash : text_printf("/%s", c->cause));
+    return title ? title : text_or(c->anomaly, NULL);
+}
+
 static json_t *check_json(json_t *ops, const struct history *h, const struct check_result *c) {
     json_t *offending = json_array();
     for (uint32_t i = 0; i < c->ops_count && json_array_size(offending) < CHECK_OPS_MAX; i++)
@@ -205,9 +211,12 @@ static json_t *check_json(json_t *ops, const struct history *h, const struct che
     const struct checker *model = c->is_custom || !c->name ? NULL : checker_find(c->name);
     put(o, "model", raw_text(model ? model->name : NULL));
     put(o, "promise", raw_text(builtin_checks[builtin_of(c)].promise));
-    put(o, "ends_run", json_boolean(check_has(c, TRAIT_ENDS_RUN)));
+    put(o, "has_time",
+        json_boolean(c->has_period || json_array_size(offending) || has_diagnosis(c) || check_has(c, TRAIT_ENDS_RUN)));
     put(o, "shows_output", json_boolean(check_has(c, TRAIT_SHOWS_OUTPUT)));
-    put(o, "anomaly", raw_text(text_or(c->anomaly, NULL)));
+    put(o, "title", raw_text(title_of(c)));
+    put(o, "is_stale_read", json_boolean(strcmp(c->cause, cause_rows[CAUSE_STALE_READ].id) == 0));
+    put(o, "caveats", raw_text(text_or(c->caveats, NULL)));
     put(o, "rule", raw_text(text_or(c->rule, NULL)));
     put(o, "not_exercised", json_boolean(c->not_exercised));
     put(o, "is_statistical", json_boolean(is_statistical(&c->diagnosis)));
@@ -319,8 +328,12 @@ static json_t *run_json(const struct report_input *in) {
 
 static json_t *reasons_json(const struct failures *f, enum op_status status, uint64_t total) {
     struct buffer text = {0};
-    if (total) failures_print(f, status, total, &text);
-    return json_pack("{sI so}", "count", (json_int_t)total, "why", raw_text(total ? text_finish(&text) : NULL));
+    if (total) failures_explain(f, status, total, &text);
+    bool is_expected = false;
+    for (size_t i = 0; i < f->count; i++)
+        is_expected |= f->items[i].status == status && f->items[i].is_expected && f->items[i].count == total;
+    return json_pack("{sI so sb}", "count", (json_int_t)total, "why", raw_text(total ? text_finish(&text) : NULL),
+                     "is_expected", is_expected);
 }
 
 static json_t *outcomes_json(const struct history *h) {
@@ -379,6 +392,25 @@ json_t *outages_json(const struct report_input *in) {
         return cluster_json(&v);
     }
     return NULL;
+}
+
+json_t *story_json(const struct report_input *in) {
+    struct run_view v = view_of(in, NULL);
+    if (!v.culprit || v.culprit->verdict != VERDICT_INVALID) return NULL;
+    if (check_has(v.culprit, TRAIT_ENDS_RUN)) {
+        json_t *end = json_pack("{sf}", "visible", in->run->virtual_seconds);
+        v = view_of(in, end);
+        json_decref(end);
+    }
+    json_t *data = cluster_json(&v);
+    if (!has_diagnosis(v.culprit)) return data;
+
+    /* The reason has these words with the bare name of the fault. */
+    struct buffer bare = {0};
+    const struct diagnosis *d = &v.culprit->diagnosis;
+    (d->misses ? diagnosis_print_misses : diagnosis_print_onset)(d, (struct fault_names){v.h}, &bare);
+    put(data, "bare_diagnosis", raw_text(text_finish(&bare)));
+    return data;
 }
 
 static json_t *page_json(const struct report_input *in) {

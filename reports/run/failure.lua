@@ -7,8 +7,8 @@ local common = require "reports.run.common"
 local diagnosis = require "reports.run.diagnosis"
 local lanes = require "reports.run.lanes"
 local outage = require "reports.run.outage"
-local promise = require "reports.run.promises"
 local scene = require "reports.run.scene"
+local story = require "reports.run.story"
 
 local CHECKS_MAX = 5 -- that get a section
 local NOTES_MAX, OPS_MAX, TRIES_MAX, FAULTS_MAX, CHANGES_MAX = 6, 6, 4, 7, 8 -- in the list of events
@@ -41,6 +41,13 @@ local function transactions_sentence(picture)
   if #clauses == 0 or #clauses > CLAUSES_MAX then return nil end
   local clients = list.map(picture.transactions, function(op, i) return ("T%d: client %s"):format(i, op.client) end)
   return table.concat(clauses, "; ") .. (#clients > 0 and " (" .. table.concat(clients, ", ") .. ")" or "")
+end
+
+-- The title of a violation, with what tells it from others of its kind.
+function failure.headline(check)
+  local subject = check.outage and outage.headline(check) or check.rule or
+    not check.title and check.name
+  return story.title(check) .. (subject and ": " .. subject or "")
 end
 
 -- Returns the sentence below the headline, and the check's reason if that is another text.
@@ -178,7 +185,7 @@ local function line_events(add, hints)
   end
 end
 
-local function story(data)
+local function event_list(data)
   local events = {}
   local function add(time, node, content, class)
     table.insert(events, { start = time, node = node, content = content, class = class })
@@ -288,7 +295,7 @@ local function evidence(data, check, has_story)
     check.outage and { outage.section(data, check), has_story and data.traffic },
     is_output and words and { check.verdict ~= "valid" and html.h3 "Output", words },
     check.picture and { orders(check.picture), cycle(check.picture) },
-    has_story and { notes(data), story(data) },
+    has_story and { notes(data), event_list(data) },
     #check.ops > 0 and op_table(data, check),
     not is_output and words and (has_picture and common.fold("As the terminal shows it", words) or words),
   }
@@ -307,8 +314,7 @@ function failure.sections(data)
   return {
     first and page.section { id = "opening", evidence(data, first, data.run ~= nil) },
     list.map(list.slice(others, 1, CHECKS_MAX - 1), function(check)
-      local title = check.outage and "Also: " .. outage.headline(check) or
-        check.verdict == "invalid" and "Also broken: " .. promise(check) or
+      local title = check.verdict == "invalid" and failure.headline(check) or
         check.verdict == "valid" and "Tests that failed during faults" or
         check.not_exercised and "What was not exercised" or "What is undecided"
       return page.folded { class = check.verdict, title = html.value(title), note = html.value(check.name),

@@ -68,6 +68,24 @@ static json_t *answers_json(const struct history *h, uint32_t node, struct span 
     return answers;
 }
 
+/* Returns the most frequent error of the operations that ended in the wait, with its count; or NULL. */
+static json_t *main_error_json(const struct history *h, struct span wait) {
+    struct map64 counts = {0};
+    uint64_t most = 0;
+    uint32_t error = NO_STRING;
+    for (uint32_t op = 0; op < h->count; op++) {
+        if (h->complete_ns[op] <= wait.start_ns || h->complete_ns[op] > wait.end_ns) continue;
+        if (history_answered(h, op) || h->extra[op] || h->error[op] == NO_STRING) continue;
+        bool is_new = false;
+        uint64_t *count = map64_put(&counts, h->error[op], &is_new);
+        *count = is_new ? 1 : *count + 1;
+        if (*count > most) error = h->error[op];
+        most = MAX(most, *count);
+    }
+    map64_free(&counts);
+    return most ? json_pack("{so sI}", "text", raw_text(history_text(h, error)), "count", (json_int_t)most) : NULL;
+}
+
 /* Returns for how long faults cut the link to each node. They are in the order of their starts, and may overlap. */
 static json_t *cuts_json(const struct history *h, uint32_t node, uint32_t places, struct span wait) {
     json_t *cuts = json_array();
@@ -127,11 +145,12 @@ json_t *outage_json(const struct history *h, const struct check_result *c, uint3
     add_indexes(nodes, h, o.wait);
 
     /* json_real gives NULL for an infinite bound. */
-    return json_pack("{so* so* sf sf sf ss ss* so* so* so* so* so}", "part", *c->part ? raw_text(c->part) : NULL,
+    return json_pack("{so* so* sf sf sf ss ss* so* so* so* so* so so*}", "part", *c->part ? raw_text(c->part) : NULL,
                      "probed", c->awaited == AWAITED_PROBE ? json_real(ns_to_seconds(c->from_ns)) : NULL, "start",
                      ns_to_seconds(o.wait.start_ns), "stop", ns_to_seconds(o.wait.end_ns), "overdue",
                      ns_to_seconds(o.overdue_ns), "passed", overdue[o.overdue], "awaited", awaited[c->awaited], "least",
                      json_real(c->measured.least), "greatest", json_real(c->measured.greatest), "limit",
                      json_real(c->measured.limit), "disturbed",
-                     c->quiet_ns ? json_real(ns_to_seconds(c->disturbed_ns)) : NULL, "nodes", nodes);
+                     c->quiet_ns ? json_real(ns_to_seconds(c->disturbed_ns)) : NULL, "nodes", nodes, "error",
+                     main_error_json(h, o.wait));
 }

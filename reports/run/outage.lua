@@ -75,7 +75,7 @@ local MISSING = {
 }
 
 -- Whether the headline has the whole outage, and not the part of it that the check measured.
-local function shows_whole(check)
+function outage.shows_whole(check)
   return check.diagnosis and (check.name == "available" or check.name == "majority_serves")
 end
 
@@ -86,7 +86,7 @@ function outage.headline(check)
       :format(math.ceil(100 * o.greatest), o.overdue - o.start, 100 * o.limit)
   end
   return ("%s%s %s; the limit is %.14g s"):format(MISSING[check.name](check, o), o.part and " in " .. o.part or "",
-    shows_whole(check) and "from " .. common.period(o, 3) or "for " .. length(o), o.limit)
+    outage.shows_whole(check) and "from " .. common.period(o, 3) or "for " .. length(o), o.limit)
 end
 
 -- Returns the parts of a text. `moment` shows a time.
@@ -106,7 +106,8 @@ local function times(check, moment)
   local function add(...) table.move({ ... }, 1, select("#", ...), #parts + 1, parts) end
   add(moment(counted.start))
   if o.passed ~= "in_sum" then add(", passed the limit ", o.passed, " ", moment(o.overdue)) end
-  add(", and was measured until ", moment(counted.stop), shows_whole(check) and (" (%s)."):format(length(o)) or ".")
+  add(", and was measured until ", moment(counted.stop),
+    outage.shows_whole(check) and (" (%s)."):format(length(o)) or ".")
 
   local others = o.least - (counted.stop - counted.start)
   if o.passed == "in_sum" then
@@ -233,6 +234,12 @@ function outage.as_text(data)
     for i, sentence in ipairs(diagnosis.misses(check) or {}) do say((i > 1 and "    " or "") .. sentence) end
   end
   return text.lines(lines)
+end
+
+-- Returns a sentence on what the clients were told, or nil.
+function outage.main_error(o)
+  return o.error and ("Meanwhile, %s ended with “%s”."):format(text.plural(o.error.count, "request"),
+    common.one_line(o.error.text, ERROR_BYTES_MAX))
 end
 
 function outage.section(data, check)

@@ -11,8 +11,8 @@ local elements = require "reports.run.elements"
 local explanation = require "reports.run.explanation"
 local failure = require "reports.run.failure"
 local lanes = require "reports.run.lanes"
-local outage = require "reports.run.outage"
 local promise = require "reports.run.promises"
+local story = require "reports.run.story"
 local timeline = require "reports.run.timeline"
 
 local CHECKS_MAX, DETAIL_BYTES_MAX = 200, 2000
@@ -31,13 +31,14 @@ local function detail(reason) return html.clip(reason, DETAIL_BYTES_MAX) end
 
 local function failure_lead(check)
   local sentence, anomaly = failure.sentence(check)
-  return { detail(sentence), anomaly and { ". ", html.small { "In technical terms: ", detail(anomaly) } } }
+  local expected = check.verdict == "invalid" and not check.outage and promise(check)
+  local remark = anomaly and { "In technical terms: ", detail(anomaly) } or expected and { "Expected: ", expected }
+  return { detail(sentence), remark and { ". ", html.small(remark) } }
 end
 
 local function prepare(data)
   for _, check in ipairs(data.checks) do
     check.ops = elements.annotate(check)
-    check.has_time = check.has_period or #check.ops > 0 or check.diagnosis ~= nil or check.ends_run
     for _, op in ipairs(check.model == "leases" and check.ops or {}) do
       local words = op.key and (LEASE_RESULTS[op.f] or {})[#op.numbers]
       if words then op.text = ("%s %s → " .. words):format(op.f, op.key, table.unpack(op.numbers)) end
@@ -78,8 +79,7 @@ local function headline(verdict, culprit, passed)
     return { "Nothing failed, but the check “", html.value(culprit.name), "” was not exercised" }
   end
   if verdict == "unknown" then return "There is not enough evidence for a verdict" end
-  if culprit and culprit.outage then return html.value(outage.headline(culprit)) end
-  return culprit and { "This did not hold: ", html.value(promise(culprit)) } or "A check failed"
+  return culprit and html.value(failure.headline(culprit)) or "A check failed"
 end
 
 local function checks(data)
@@ -112,7 +112,7 @@ function run_page.of_run(data)
   local reason = run.detail or culprit and culprit.name .. ": " .. culprit.detail
   return page.render {
     kind = "run", verdict = verdict, about = { run.scenario or "unnamed scenario", run.target or "no target", run.id },
-    headline = headline(verdict, culprit, "Every check passed"),
+    headline = headline(verdict, culprit, "Every check passed"), title = is_broken and story.title(culprit),
     lead = is_broken and failure_lead(culprit) or
       detail(verdict == "valid" and (run.doc or reason or "") or reason or "No reason was recorded."),
     facts = is_broken and failure.facts(data) or key_figures(data),
@@ -134,7 +134,9 @@ function run_page.of_history(data)
   return page.render {
     kind = "check", verdict = check.verdict,
     about = { data.name, check.name, text.plural(data.ops_count, "operation") },
-    headline = headline(check.verdict, check, { "The promise holds: ", html.value(promise(check)) }),
+    headline = headline(check.verdict, check,
+      { "The promise holds: ", html.value(promise(check) or ("the check “%s”"):format(check.name)) }),
+    title = check.verdict == "invalid" and story.title(check),
     lead = failure_lead(check), facts = #check.ops > 0 and failure.facts(data) or nil,
     styles = files(".css", { "scene" }), scripts = files(".js", { "pen", "scene" }),
     (#check.ops > 0 or check.explanation) and failure.sections(data),

@@ -55,16 +55,15 @@ local function only_changes(ops)
   return #ops > 0 and not list.find(ops, function(op) return not list.has(CHANGES, op.f) end)
 end
 
+-- Returns nil if there is no more to say than the name.
 return function(check)
-  local custom = ("the scenario's check “%s”"):format(check.name)
-  if check.is_custom then return custom end
+  if check.is_custom then return nil end
   if check.consistency then return ("transactions keep the consistency model “%s”"):format(check.consistency) end
-  if check.rule then return INVARIANTS[check.rule] or ("the protocol keeps its rule “%s”"):format(check.rule) end
+  if check.rule then return INVARIANTS[check.rule] end
   if check.promise then return check.promise end
   local name = check.model or check.name
   if name == "watch" and only_changes(check.ops) then return "each change gets a new, higher revision" end
   for names, promise in pairs(PROMISES) do
     if (" " .. names .. " "):find(" " .. name .. " ", 1, true) then return promise end
   end
-  return custom
 end

@@ -44,6 +44,7 @@ json_t *log_hints_json(const struct run_view *v, const struct logs *logs, const 
 /* Returns the wait of a failed liveness check and what the nodes did in it, or NULL for any other result. */
 json_t *outage_json(const struct history *h, const struct check_result *c, uint32_t places);
 json_t *outages_json(const struct report_input *in); /* all that outage.lua needs; NULL if it has nothing to say */
+json_t *story_json(const struct report_input *in);   /* all that story.lua needs; NULL without a violation */
 
 struct point { /* the latency of one completed operation */
     uint64_t at_ns, latency_ns;

@@ -120,7 +120,7 @@ local function event_lanes(data, check, span)
       stressed = true }
   end)
   if list.find(steps, function(step) return step.offending end) then return all end
-  local bar = { start = span.start, stop = span.stop, colour = "bad", text = check.detail, short = check.anomaly,
+  local bar = { start = span.start, stop = span.stop, colour = "bad", text = check.detail, short = check.title,
     look = span.start == span.stop and "point" or "boxed" }
   table.insert(all, { name = check.has_time and "broken here" or "judged here", bars = { bar }, height = HEIGHT,
     stressed = true })

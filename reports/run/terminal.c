@@ -1,9 +1,13 @@
 /* What the terminal shows of a run besides its verdict: operations, a plot, the explanation and membership changes. */
+#include <stdlib.h>
+
 #include "base/json.h"
+#include "reports/console.h"
 #include "reports/render.h"
 #include "reports/run/run.h"
 
-#define PLOT_COLUMNS 64u
+#define PIPE_COLUMNS 80u
+#define MARGIN_COLUMNS 16u /* beside a plot, for its labels */
 
 /* A server's line must not send commands to the terminal. */
 static void rendered_print(const char *function, const json_t *data, struct buffer *out) {
@@ -16,11 +20,11 @@ static void rendered_print(const char *function, const json_t *data, struct buff
 }
 
 void report_terminal_plot(const struct history *h, uint64_t main_ns, struct buffer *out) {
-    uint64_t end_ns = history_end_ns(h);
+    uint64_t end_ns = history_end_ns(h), columns = console_columns(PIPE_COLUMNS) - MARGIN_COLUMNS;
     struct series s;
     struct run_requests r;
     run_requests_init(&r, &(struct report_input){.history = h, .main_ns = main_ns});
-    series_make(&s, h, (struct span){0, end_ns}, (end_ns + PLOT_COLUMNS - 1) / PLOT_COLUMNS);
+    series_make(&s, h, (struct span){0, end_ns}, (end_ns + columns - 1) / columns);
     json_t *data = json_pack("{so so sb sf sf}", "bins", bins_json(&s, &r.due), "faults",
                              faults_json(h, FAULT_ENDPOINTS_MAX, end_ns), "any", s.points_count > 0, "width",
                              ns_to_seconds(s.width_ns), "stop", ns_to_seconds(end_ns));
@@ -56,6 +60,27 @@ char *report_outages_text(const struct report_input *in) {
     rendered_print("run.outage.as_text", data, &text);
     json_decref(data);
     return buffer_text(&text);
+}
+
+static char *copy_of_item(const json_t *texts, size_t index) {
+    const char *text = text_or(json_string_value(json_array_get(texts, index)), NULL);
+    return text ? xstrdup(text) : NULL;
+}
+
+struct failure_story report_story(const struct report_input *in) {
+    json_t *data = story_json(in), *texts = data ? render_list("run.story.texts", data) : NULL;
+    struct failure_story s = {copy_of_item(texts, 0), copy_of_item(texts, 1), copy_of_item(texts, 2)};
+    json_decref(texts);
+    json_decref(data);
+    texts_free();
+    return s;
+}
+
+void story_free(struct failure_story *s) {
+    free(s->title);
+    free(s->reason);
+    free(s->sentences);
+    *s = (struct failure_story){0};
 }
 
 void report_contrast_findings(json_t *explanation) {

@@ -10,7 +10,6 @@ local lanes = require "reports.run.lanes"
 
 local WINDOW_SHARE_MAX = 0.4 -- of the run; a wider mark would mark everything, and so nothing
 local MARKS_MAX = 60
-local OUTCOMES = { { "ok", "ok" }, { "fail", "failed" }, { "info", "no answer" } }
 local LOAD_CURVES = { { "p50", "offered" }, { "ok", "answered in time" }, { "curve1", "retries" } }
 
 --| @term report-limits [commands/stored-runs]
@@ -120,7 +119,9 @@ local function plot_panels(data, x)
       { "the run is repeated up to a time, and continued with ", x.seeds, " other seeds" }),
     #data.plots.load > 0 and panel("load", "Load", common.legend(LOAD_CURVES)),
     #data.plots.blocks > 0 and {
-      panel("throughput", "Throughput", common.legend(OUTCOMES)),
+      panel("throughput", "Throughput", common.legend { { "ok", "ok" },
+        { "fail", data.outcomes.fail.is_expected and "found another value, as expected" or "failed" },
+        { "info", "no answer" } }),
       panel("latency", "Latency", common.legend(latency)),
     },
     #data.plots.lag > 0 and panel("lag", "Lag",

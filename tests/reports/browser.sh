@@ -93,7 +93,7 @@ return { time = 2, workload = register {}, checks = { broken "first", broken "se
 run run own.lua --seed 1 --out own
 expect "the terminal shows the operations of each failed check" [ "$(grep -c 'time s .*client' <<<"$out")" = 2 ]
 expect "no heading says that a broken check holds" \
-    grep -q 'Also broken: the scenario.*s check “second”<' own/*/report.html
+    grep -q 'Failed check: second<' own/*/report.html
 
 [ "${1:-}" = check-all ] || finish
 sed 's/^sleep 1.25/while sleep 0.1; do echo tick; done/' -i node.sh

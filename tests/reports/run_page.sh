@@ -73,7 +73,7 @@ echo 'return { time = 2, workload = register {}, checks = { check("latency", fun
     >own.lua
 run_page own.lua --seed 1
 expect_says "a check may have the name of a built-in one" "$page" \
-    'This did not hold: the scenario.*s check “latency” no '
+    'Failed check: latency no '
 
 check_page() { # START STEP ARGUMENTS...: of a stale read
     local format='{"type":"%s","process":%d,"f":"%s","key":"x","value":%s,"time":%d}\n'
@@ -108,7 +108,7 @@ expect_says "an element is no count" "$page" 'lost: element 7, .*\(2 lost elemen
 check_operations set add 7 7 add 8 8 add 9 9 read null '[]'
 expect_says "nor are several" "$page" 'lost: elements 7, 8, 9 '
 check_operations watch put 1 2 put 5 2
-expect_says "no watch is blamed for two puts" "$page" 'This did not hold: each change gets a new, higher revision'
+expect_says "no watch is blamed for two puts" "$page" 'Expected: each change gets a new, higher revision'
 check_operations leases:time-unit=ms grant 3000 '[3000,2]' read null 2 read null 0
 expect_says "the numbers of a lease have their units" "$page" \
     'lease x: .*grant x → TTL 3000 ms, keys: 2 .*read x → keys: 0 '

@@ -82,7 +82,7 @@ static void the_page_of_a_failing_run_says_what_happened(void **state) {
     assert_balanced(f->page, true);
     assert_clean_utf8(f->page);
     static const char *const said[] = {"<h1>",
-                                       "This did not hold: each operation sees what was acknowledged before it",
+                                       "Expected: each operation sees what was acknowledged before it",
                                        "class=\"lead\">key k1: no order explains it",
                                        "harrow replay split-20261123-a1b2",
                                        "8675309",
@@ -134,7 +134,7 @@ static void a_valid_run_is_green_and_names_no_failure(void **state) {
     report(f);
     assert_true(has(f->page, "<header class=\"valid\">"));
     assert_true(has(f->page, "Every check passed"));
-    assert_false(has(f->page, "This did not hold"));
+    assert_false(has(f->page, "Expected: "));
     assert_true(has(f->page, "\"marks\":[]"));
 }
 
@@ -421,7 +421,7 @@ static void every_model_has_a_promise_in_words(void **state) {
         assert_int_equal(report_counterexample(f->path, "history", f->h, &r, &f->error), 0);
         free(f->page);
         f->page = file_text(f->path);
-        if (has(f->page, "The promise holds: the scenario")) fail_msg("%s has none", r.name);
+        if (has(f->page, "The promise holds: the check")) fail_msg("%s has none", r.name);
     }
 }
 
@@ -434,7 +434,7 @@ static void notes_are_shown_and_a_damaged_explanation_costs_only_its_section(voi
     for (size_t i = 0; i < sizeof damaged / sizeof *damaged; i++) {
         assert_int_equal(file_write(text_printf("%s/" EXPLANATION_FILE, f->folder), bytes_str(damaged[i])), 0);
         report(f);
-        assert_true(has(f->page, "no &lt;client&gt; stayed") && has(f->page, "This did not hold"));
+        assert_true(has(f->page, "no &lt;client&gt; stayed") && has(f->page, "Expected: "));
     }
 }
 

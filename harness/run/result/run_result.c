@@ -342,6 +342,7 @@ void run_result_free(struct run_result *r) {
     run_checks_free(r->checks, r->checks_count);
     free(r->why);
     free(r->outages);
+    story_free(&r->story);
     failures_free(&r->failures);
     json_decref(r->lost_files);
     json_decref(r->findings);
@@ -395,7 +396,7 @@ void finding_describe(const json_t *finding, struct buffer *out) {
 }
 
 /* Unsupported calls are harmless in most runs, so each program gets only one line for all of them. */
-static void print_unsupported(FILE *out, const json_t *findings) {
+static void describe_unsupported(const json_t *findings, struct buffer *out) {
     json_t *programs = json_object(), *finding, *calls;
     const char *program;
     size_t i;
@@ -407,19 +408,18 @@ static void print_unsupported(FILE *out, const json_t *findings) {
                             json_sprintf("%s%s%s", known, *known ? ", " : "", json_text_at(finding, "what")));
     }
     json_object_foreach(programs, program, calls) {
-        fprintf(out, "    unsupported calls of %s: %s\n", program, json_string_value(calls));
+        buffer_printf(out, "    unsupported calls of %s: %s\n", program, json_string_value(calls));
     }
     json_decref(programs);
 }
 
-void findings_print(FILE *out, const json_t *findings) {
-    print_unsupported(out, findings);
+void findings_describe(const json_t *findings, struct buffer *out) {
+    describe_unsupported(findings, out);
     for (size_t i = 0; i < json_array_size(findings); i++) {
         const json_t *finding = json_array_get(findings, i);
-        struct buffer text = {0};
         if (is_kind(finding, FINDING_UNSUPPORTED)) continue;
-        finding_describe(finding, &text);
-        fprintf(out, "    %s: %s\n", json_text_at(finding, "kind"), (char *)text.data);
-        buffer_free(&text);
+        buffer_printf(out, "    %s: ", json_text_at(finding, "kind"));
+        finding_describe(finding, out);
+        buffer_printf(out, "\n");
     }
 }

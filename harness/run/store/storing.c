@@ -347,8 +347,9 @@ void record_finish(struct runner *r, struct run_result *out) {
     r->record->info.ops_fail = out->ops_fail;
     r->record->info.ops_info = out->ops_info;
     r->record->info.faults = out->faults;
-    out->outages = report_outages_text(
-        &(struct report_input){&r->record->info, r->history, out->checks, out->checks_count, .nodes = out->nodes});
+    struct report_input in = {&r->record->info, r->history, out->checks, out->checks_count, .nodes = out->nodes};
+    out->outages = report_outages_text(&in);
+    out->story = report_story(&in);
     struct error e = {{0}};
     /* This write includes everything that an earlier one may have failed to store, so only its result matters. */
     struct check_row *rows = run_check_rows(out->checks, out->checks_count);

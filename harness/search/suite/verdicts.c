@@ -110,13 +110,13 @@ static json_t *take_text(struct buffer *text) {
     return string;
 }
 
-/* Returns the command that replays the run from its folder, or null if it has no folder or ran in real time. */
-static json_t *folder_command(const struct test *t, const char *report) {
+/* Returns a command that repeats the run from its folder, or null if it has no folder or ran in real time. */
+static json_t *folder_command(const struct test *t, const char *name, const char *report) {
     if (!report || world_is_real_time(t->options.world)) return json_null();
     struct buffer command = {0};
     char *folder = xformat("%s%.*s", *report == '-' ? "./" : "", (int)(strrchr(report, '/') - report), report);
     buffer_printf(&command, "harrow");
-    run_add_option(&command, "replay", folder);
+    run_add_option(&command, name, folder);
     free(folder);
     return take_text(&command);
 }
@@ -126,7 +126,9 @@ static json_t *failure_json(const struct suite *s, const struct test *t, uint64_
     json_t *o = json_pack("{s:I, s:o, s:o, s:o, s:o, s:o}", "seed", (json_int_t)(t->options.seed + n), "check",
                           json_text(r->check), "why", result_text(r->why), "replay",
                           replay_command_json(&t->options, t->options.seed + n), "report", result_text(report),
-                          "replay_folder", folder_command(t, report));
+                          "replay_folder", folder_command(t, "replay", report));
+    if (r->outcome == OUTCOME_INVALID)
+        json_object_set_new_nocheck(o, UNPRINTED, json_pack("{s:o}", "explain", folder_command(t, "explain", report)));
     json_add_cause(o, json_string_value(json_array_get(r->causes, 0)));
     json_object_set_new(o, "cause_ids", r->causes ? json_incref(r->causes) : json_array());
     free(report);

@@ -14,7 +14,7 @@ LUA
 run test small.lua --seeds 1 --set pause=0.3 --mutant raft/no-append-fsync --out "my results" --junit junit.xml \
     --summary summary.md
 stored=$(echo "my results"/small-*)
-expect_says "the suite prints the command for the folder" "$out" "^ +harrow replay '$stored'\$"
+expect_says "the suite prints the command for the folder" "$out" "^ +harrow explain '$stored'  #"
 expect "so does JUnit" grep -q "harrow replay .*$stored" junit.xml
 expect "and the summary" grep -q "harrow replay .*$stored" summary.md
 expect_none "the report has numbers as they were typed" "$(grep -Eo '0\.29{9}[0-9]*' "$stored/report.html" || true)"

@@ -69,8 +69,8 @@ run maelstrom test -w echo --bin node --nodes n1 --time-limit 1 --seed 4 --test-
 expect "--test-count runs several seeds" [ "$status $(grep '^seed' <<<"$out" | xargs)" = '0 seed 4 seed 5' ]
 printf '#!/bin/sh\nexec env bug=wrong-echo python3 "%s"\n' "$program" >node
 run maelstrom test -w echo --bin node --nodes n1 --time-limit 1 --seed 4 --test-count 2
-expect "and stops at the first failure" [ "$status $(grep -Eo '^seed.*|^why +echo' <<<"$out" | xargs)" = \
-    '1 seed 4 why echo' ]
+expect "and stops at the first failure" [ "$status $(grep -Eo '^seed.*|^why|: echo:' <<<"$out" | xargs)" = \
+    '1 seed 4 why : echo:' ]
 
 while read -ra flags; do
     printf '#!/bin/sh\nexec env workload=%s python3 "%s"\n' "${flags[0]}" "$program" >node

@@ -53,8 +53,8 @@ cat >skew.jsonl <<'END'
 {"process":1,"type":"ok","f":"txn","value":[["r","y",[]],["append","x",1]]}
 END
 run check skew.jsonl --model list-append --consistency serializable --quiet
-expect_says "an anomaly is explained before its code name" "${out//$'\n'/ }" \
-    "^verdict  invalid anomaly  transactions missed each other's writes .* why +list-append: G2-item"
+expect_says "an anomaly has its title before its code name" "${out//$'\n'/ }" \
+    '^verdict  invalid why  *Anti-dependency cycle: list-append: G2-item'
 
 mkfifo slow.jsonl
 (sleep 2.5 && echo '{"process":0,"type":"invoke","f":"read"}' >slow.jsonl) &

@@ -40,16 +40,11 @@ static void assert_in_all_outputs(const json_t *result, const char *line, const 
     assert_in_file(path, line);
     assert_int_equal(report_summary(path, NULL, notes, &e), 0);
     assert_in_file(path, line);
-    for (int as_annotation = 0; as_annotation < 2; as_annotation++) {
-        FILE *out = fopen(path, "w");
-        assert_non_null(out);
-        if (as_annotation)
-            report_annotations(out, NULL, notes);
-        else
-            note_counts_print(out, result, "");
-        fclose(out);
-        assert_in_file(path, line);
-    }
+    FILE *out = fopen(path, "w");
+    assert_non_null(out);
+    report_annotations(out, NULL, notes);
+    fclose(out);
+    assert_in_file(path, line);
 }
 
 static void each_row_reaches_each_output(void **state) {

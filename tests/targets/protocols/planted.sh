@@ -16,7 +16,7 @@ list_bugs() { "$harrow" mutants "$@" | awk 'NR > 1 && $3 != "-" { print $1, $3 }
 
 # Runs a file with a bug. If it fails, sets `heading` to its first line, which names the check and the invariant.
 show() { # bug, file
-    local pattern=$'\nwhy +(invariants: [^:]*|[^:]*)'
+    local pattern=$'\nwhy +[^:]*: (invariants: [^:]*|[^:]*)'
     heading=
     run run "$2" --mutant "$1" --no-report
     if [[ $status = 1 && $out =~ $pattern ]]; then heading="-- $1 fails ${BASH_REMATCH[1]}."; fi

@@ -1,0 +1,67 @@
+-- Tells a violation in a title and at most three sentences: what happened, when, and under which fault.
+local list = require "reports.list"
+local text = require "reports.text"
+local common = require "reports.run.common"
+local outage = require "reports.run.outage"
+local scene = require "reports.run.scene"
+
+local FAULTS_MAX = 2 -- in a sentence
+
+local story = {}
+
+-- The nodes of an outage are those that had to serve, and the others may be to blame. A stale read is the last of its
+-- operations, because it began after the write that it missed.
+local function node_of(check)
+  if check.is_stale_read then return check.ops[1] and check.ops[#check.ops].node end
+  return #check.nodes == 1 and not check.diagnosis and check.nodes[1]
+end
+
+-- "Stale read on n3"
+function story.title(check)
+  local node = common.node(node_of(check))
+  return text.capital(check.title or "Failed check") .. (node ~= "" and " on " .. node or "")
+end
+
+local function circumstances(data)
+  local function describe(fault)
+    local has_ended = fault.healed and fault.stop < data.duration
+    return ('"%s" (%s)'):format(fault.title:match "[^\n]*",
+      has_ended and common.period(fault, 3) or "from " .. common.moment(fault.start) .. " on")
+  end
+
+  local span = data.failure
+  local start, stop = common.moment(span.start), common.moment(span.stop)
+  local when = start == stop and "It happened at " .. stop or ("It happened between %s and %s"):format(start, stop)
+  local active, earlier = scene.faults(data, span)
+  if active[1] then
+    local shown = list.map(scene.closest(active, span, FAULTS_MAX), describe)
+    if #active > #shown then table.insert(shown, text.plural(#active - #shown, "other")) end
+    return ("%s, under the fault%s %s."):format(when, active[2] and "s" or "", text.list(shown))
+  end
+  return when .. (earlier[1] and ", after the fault " .. describe(earlier[#earlier]) or ", before any fault") .. "."
+end
+
+-- Whether `recovers` found that the same outage never ended.
+local function is_endless(data, o)
+  return list.find(data.checks, function(check)
+    return check.name == "recovers" and check.outage and check.diagnosis and check.outage.start <= o.start
+  end)
+end
+
+-- Returns the members of `struct failure_story`.
+function story.texts(data)
+  local check = data.checks[data.culprit]
+  local o, d = check.outage, check.diagnosis
+  local reason, first = "", not d and check.has_time and circumstances(data)
+  if o and outage.shows_whole(check) then -- the check's reason also has the length of the part that counts
+    reason = outage.headline(check):gsub("^%u", string.lower) ..
+      (check.caveats and "; " .. check.caveats or "") .. "."
+    first = ("It began %s%s."):format(d.onset, is_endless(data, o) and ", and the cluster never recovered" or "")
+  elseif d then
+    local from, to = check.detail:find(data.bare_diagnosis, 1, true)
+    reason = from and check.detail:sub(1, from - 1) .. (d.misses or d.onset) .. check.detail:sub(to + 1) or ""
+  end
+  return { story.title(check), reason, text.lines { first or false, o and outage.main_error(o) or false } }
+end
+
+return story
