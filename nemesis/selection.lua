@@ -587,7 +587,7 @@ end
 --| cluster:during(process.pause(victims), 1)
 --| cluster:during(process.kill(victims), 1)
 function Cluster:pick(who)
-  if number_type(who) == "integer" and who > 0 and who <= places and not has_services then return { who } end
+  if number_type(who) == "integer" and who > 0 and who <= founders and not has_services then return { who } end
   if who == nil then who = "random" end
   if type(who) == "function" then who = who(self) end
   check_who(who)
@@ -613,6 +613,7 @@ function Cluster:pick(who)
   for _, node in ipairs(has_services and numbered(who) or who) do
     if has_services then services.refuse_one_shot(node) end
     if node > places then core.status(node) end -- which raises the error
+    if node > founders then core.names_spare(node) end
     if not contains(chosen, node) then chosen[#chosen + 1] = node end
   end
   if #chosen == 0 then core.fail("the list of nodes is empty; " .. core.nil_hint) end

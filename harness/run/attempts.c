@@ -81,10 +81,10 @@ static int try_plain_start(const struct run_options *o, bool has_crashed, struct
 /* Changes `a` from each attempt to the next.
  *
  * Before its first membership change, a nemesis may name a vacant slot, or start a fault for which the cluster is still
- * too small. harrow then guesses that spare slots are missing. If no change follows, the first error stands. */
+ * too small. harrow then guesses that spare slots are missing. If no node joins there, the `faults` check says so. That
+ * is no error, because one run cannot show whether another seed would add the node. */
 static int run_attempts(struct runner *r, struct attempt *a, struct run_result *out, struct error *e) {
     struct run_options *o = &a->options;
-    struct error size_error = {""};
     bool may_probe = !o->revealed.is_known;
     o->revealed.is_known = true;
     for (;;) {
@@ -95,11 +95,6 @@ static int run_attempts(struct runner *r, struct attempt *a, struct run_result *
             assert(!(o->revealed.needs & x.unprepared.needs) && a->notes_count < RESTARTS_MAX);
             o->revealed.needs |= x.unprepared.needs;
             a->notes[a->notes_count++] = x.unprepared.note;
-            if (x.unprepared.is_guess) size_error = *e;
-        } else if (*size_error.text && !(out->asked_needs >> FAULT_MEMBERS & 1)) {
-            drop_result(o, out);
-            error_set(e, "%s; if nodes are to join later, add `spares` to the scenario", size_error.text);
-            return EXIT_USAGE;
         } else if (x.may_be_wedged && may_probe && (o->revealed.served = served_without_faults(o))) {
             may_probe = false;
             drop_result(o, out);

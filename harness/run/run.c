@@ -158,7 +158,6 @@ static struct outcome go_through_phases(struct runner *r, const struct attempt *
     out->asked_needs = r->scenario->certain_needs | script_asked_needs(r->script);
     const struct unprepared_need *unprepared = script_unprepared_need(r->script);
     if (unprepared->needs && (!unprepared->is_guess || r->halt == HALT_SCRIPT)) {
-        if (unprepared->is_guess) *e = r->failure;
         abandon_attempt(r);
         return (struct outcome){EXIT_USAGE, .unprepared = *unprepared};
     }

@@ -146,6 +146,7 @@ struct script_nemeses {
     bool looks_ahead; /* see lookahead.c */
     struct unprepared_need unprepared;
     uint32_t asked;   /* the capabilities that the nemeses have asked for */
+    uint32_t spares;  /* the spare slots that they have selected */
     uint32_t refused; /* for script_refused_needs */
     struct notes notes;
     int64_t parts_waiting; /* how many parts of staggered faults wait for their turn */

@@ -149,6 +149,7 @@ struct scenario { /* the plain data of a scenario; the script owns it */
     uint64_t features;          /* the capabilities without which its workload is no test, such as steps of `txn` */
     bool has_own_nemesis;       /* a nemesis runs a function of the scenario, which declares nothing */
     uint32_t open_needs;        /* those that the run lacks, but would get by starting again */
+    bool has_revealed_spares;   /* it has spare slots only because an earlier attempt lacked them */
     const char *lacked_setting; /* the first one that it names and its target lacks, or NULL */
     struct scenario_check *checks;
     size_t checks_count;
@@ -256,6 +257,7 @@ struct unprepared_need { /* a nemesis has failed because it needs something from
 const struct unprepared_need *script_unprepared_need(const struct script *s);
 bool script_may_reveal_needs(const struct script *s);  /* whether a run of it could have such a need */
 uint32_t script_asked_needs(const struct script *s);   /* the capabilities that the nemeses have asked for so far */
+uint32_t script_named_spares(const struct script *s);  /* the spare slots that they have selected so far */
 uint32_t script_refused_needs(const struct script *s); /* the capabilities that the last refused fault needed, or 0 */
 
 /* Makes nemeses and workload use this seed from now on, and delays the events of timelines by a random time. */

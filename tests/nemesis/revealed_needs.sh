@@ -44,13 +44,26 @@ done
 try '' 'local all = {} for name, list in pairs(c:members()) do all[name] = list end expect("listed", all.vacant)'
 expect_status "pairs sees all lists of the members" 0
 try '' 'c:during(partition.isolate(4), 0.1)'
-expect_said "without a change, that number is wrong" 254 's.lua:2: there is no node 4; .* 1 to 3; .*spares'
+expect_said "without a change, that number is wrong" 2 'named n4, but no such node ever joined; .*spares'
+run replay last
+expect_said "also in a replay" 2 'the same as in the stored run'
+kills='c:during(process.kill(1), 0.1) c:during(process.kill(5), 0.1)'
+for code in "$kills c:remove(2)" "c:remove(2) $kills" "$kills c:add()"; do
+    try '' "$code" --time 4
+    expect_said "a change that does not fill the slot is no excuse: $code" 2 'named n5, but no such node'
+done
+try '' 'c:during(process.kill(1), 0.1) c:status(4)'
+expect_said "nor may a function ask for a node that never joins" 2 'needs more nodes than the cluster has'
+try '' 'c:during(process.pause(1), 0.1) c:during(partition.bridge(), 0.1)' --set nodes=1
+expect_said "or start a fault that needs one" 2 'needs more nodes than the cluster has'
+try '' 'c:start(partition.isolate(4)) c:start(process.pause { 1, 2, 3 }) c:add()'
+expect_same "a change that a fault defeats has still tried to fill it" "2 0" "$status $(grep -c 'ever joined' out.txt)"
 statuses=''
 for seed in 1 2 3 4; do
     try '' 'c:during(partition.isolate { 1, 4 }, 0.1) if chance(0.5) then c:add() end' --seed $seed
     statuses+=" $status"
 done
-expect_same "a seed may name the slot only if it adds a node" "$statuses" ' 254 0 254 254'
+expect_same "a seed that names the slot is valid only if it adds a node" "$statuses" ' 2 0 2 2'
 try 'spares = 1,' 'c:during(partition.isolate { 1, 4 }, 0.1) if chance(0.5) then c:add() end'
 expect_status "or if the scenario declares it" 0
 echo 'local unused = churn {}

@@ -50,6 +50,6 @@ typo='return { nodes = 3, time = 5, workload = register {}, nemesis = function(c
 for comment in '' '-- Later, add a partition' 'local mix = { add = 1, remove = 1 }'; do
     printf '%s\n' "$comment" "$typo" >typo.lua
     run run typo.lua --seed 1 --no-report
-    expect_said "a slot that is never filled is an error, with '$comment'" 254 'there is no node 4'
+    expect_said "a slot that is never filled is not valid, with '$comment'" 2 'named n4, but no such node'
 done
 finish

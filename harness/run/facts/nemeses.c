@@ -43,6 +43,10 @@ void collect_nemeses(const struct runner *r, struct facts *f) {
                                         .leaderless = shape_has_no_leader(&r->declared.shape),
                                         .target = t->title};
     if (!t->transparent) collect_leaders(r, f);
+    if (r->script && r->scenario->has_revealed_spares) {
+        f->nemeses.named_spares = script_named_spares(r->script);
+        f->nemeses.spares_unasked = !(script_asked_needs(r->script) & NEEDS_MEMBERS);
+    }
 }
 
 static const struct field nemesis_fields[] = {
@@ -102,6 +106,8 @@ const struct field nemesis_facts_fields[] = {
     {FIELD(nemesis_facts, never_led, AS_NODES)},
     {FIELD(nemesis_facts, reporting_roles, AS_NODES)},
     {FIELD(nemesis_facts, role_error, AS_STRING)},
+    {FIELD(nemesis_facts, named_spares, AS_NODES)},
+    {FIELD(nemesis_facts, spares_unasked, AS_FLAG)},
     {FIELD(nemesis_facts, drawn, AS_FLAG)},
     {FIELD(nemesis_facts, optional, AS_INTEGER)},
     {FIELD(nemesis_facts, lists_operations, AS_FLAG)},

@@ -154,6 +154,24 @@ static void explain_wait(struct judgement *j, const struct nemesis_record *nemes
                       "; the target file has no `leader` or `status`, so a nemesis waits for a leader in vain");
 }
 
+/* A slot counts as filled once a change has tried to fill it, because a fault may defeat that change. */
+static void judge_spares(struct judgement *j) {
+    const struct facts *f = j->facts;
+    if (!f->nemeses.named_spares && !f->nemeses.spares_unasked) return;
+
+    uint32_t empty = j->run.skipped ? 0 : f->nemeses.named_spares; /* a skipped change has no nodes */
+    for (uint32_t i = 0; i < f->history->faults_count; i++)
+        if (f->scopes[i].changes_members) empty &= ~f->scopes[i].nodes;
+    result_exercise(&j->out, "the nodes that join later", !empty && !f->nemeses.spares_unasked);
+    if ((!empty && !f->nemeses.spares_unasked) || !is_first_miss(j, "a node never joined")) return;
+
+    if (empty)
+        detail_append(&j->out, "a nemesis named %s, but no such node ever joined", node_names_of(empty).text);
+    else
+        detail_append(&j->out, "a nemesis needs more nodes than the cluster has, and none ever joined");
+    detail_append(&j->out, "; correct the nemesis or `nodes`, or declare `spares` if nodes join only in some runs");
+}
+
 /* result_require_evidence reports faults that have started, and of which none is tested. */
 static void judge_whole_run(struct judgement *j) {
     const struct facts *f = j->facts;
@@ -370,6 +388,8 @@ static void name_unused_faults(struct judgement *j) {
  *| - Each kind of fault that started had an effect. Faults with the same name are of one kind.
  *| - Each nemesis that has faults had an effect, completed a step, or asked for a leadership transfer.
  *| - Each node that had a twin had one with an effect. One twin is no evidence for another.
+ *| - If harrow added spare slots for a function, that function asked for a membership change, and tried to fill each
+ *|   spare slot that it selected. This does not apply if the scenario declares `spares`.
  *| - harrow knew [which service](applications.md#leaders-among-services) a role such as `"leader"` refers to.
  *| - If the scenario selects leaders or followers among several nodes, harrow saw one of them lead at some time.
  *| - Some fault was tested. This is required if the history contains any fault, or if the scenario has a nemesis and
@@ -406,6 +426,7 @@ struct check_result faults_check(const struct facts *f) {
                           .out = check_result_new("faults", VERDICT_UNKNOWN, "%s", "")};
     gather_evidence(&j);
     assert(j.tested <= j.run.started && j.run.started + j.run.skipped == f->history->faults_count);
+    judge_spares(&j);
     judge_steps(&j);
     judge_whole_run(&j);
     uint32_t kinds = judge_kinds(&j), idle_nemeses = judge_nemeses(&j);

@@ -15,6 +15,10 @@ struct nemesis_facts {
     uint32_t never_led; /* third-party nodes that harrow never saw leading, unless the shape says that none leads */
     uint32_t reporting_roles; /* the nodes that have reported a role, or for which the question has failed */
 
+    /* Only if harrow has added spare slots that the scenario does not declare: */
+    uint32_t named_spares; /* those that a nemesis has selected */
+    bool spares_unasked;   /* no nemesis has gone on to ask for a membership change */
+
     bool drawn;            /* a hunt has drawn the scenario */
     uint32_t optional;     /* how many of the last nemeses come from anything {} */
     bool lists_operations; /* it has the field `operations`, as a shrunk one does */

@@ -213,8 +213,10 @@ static void read_spares(struct fields *f, struct world_config *w) {
     struct script *s = script_of(f->L);
     bool can_change = !s->load.options->supports || s->load.options->supports(s->load.options->target, "membership");
     bool has_function = s->scenario.has_own_nemesis && !s->built_in, changes = s->scenario.needs & NEEDS_MEMBERS;
-    if (can_change && (changes || (has_function && places_spares(f, w->nodes))))
-        w->spares = spares_by_default(w->nodes);
+    bool is_placed = has_function && places_spares(f, w->nodes);
+    if (can_change && (changes || is_placed)) w->spares = spares_by_default(w->nodes);
+    s->scenario.has_revealed_spares = w->spares && has_function && !is_placed && fields_type(f, "spares") == LUA_TNIL &&
+                                      s->load.options->revealed & ~s->scenario.certain_needs & NEEDS_MEMBERS;
     fields_count(f, "spares", 0, MEMBERS_MAX - 1, &w->spares);
     if (can_change && !changes && !w->spares) s->scenario.open_needs |= NEEDS_MEMBERS;
     if (w->spares > room)

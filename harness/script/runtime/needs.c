@@ -165,6 +165,14 @@ static int core_too_few_nodes(lua_State *L) {
     script_fail(L, "%s", luaL_checkstring(L, 1));
 }
 
+/* names_spare(slot): records that a nemesis has selected this spare slot, whether or not it has a node. */
+static int core_names_spare(lua_State *L) {
+    lua_Integer slot = luaL_checkinteger(L, 1);
+    assert(slot >= 1 && slot <= NODES_MAX);
+    script_of(L)->nemeses.spares |= 1u << (slot - 1);
+    return 0;
+}
+
 /* changes_members(): announces a membership change, before it chooses its slots. */
 static int core_changes_members(lua_State *L) {
     struct script *s = script_of(L);
@@ -183,6 +191,7 @@ const luaL_Reg needs_core[] = {{"declare", core_declare},
                                {"inherit", core_inherit},
                                {"changes_members", core_changes_members},
                                {"lacks_spares", core_lacks_spares},
+                               {"names_spare", core_names_spare},
                                {"too_few_nodes", core_too_few_nodes},
                                {NULL, NULL}};
 
@@ -239,6 +248,10 @@ const struct unprepared_need *script_unprepared_need(const struct script *s) {
 
 uint32_t script_asked_needs(const struct script *s) {
     return s->nemeses.asked;
+}
+
+uint32_t script_named_spares(const struct script *s) {
+    return s->nemeses.spares;
 }
 
 uint32_t script_refused_needs(const struct script *s) {
