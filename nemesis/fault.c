@@ -112,6 +112,7 @@ struct fault_scope fault_scope_of(const struct fault_spec *spec) {
     bool may_run = spec->program[0] || spec->kill.grace_ns || spec->kill.failed_starts || spec->kill.deletes;
     scope.crashes = spec->kind == FAULT_POWER || (spec->kind == FAULT_KILL && !may_run);
     scope.severity = severity_of(spec);
+    scope.kind = (uint8_t)spec->kind;
     scope.changes_members = spec->kind == FAULT_MEMBERS;
     if (scope.changes_members) scope.nodes = spec->change.add | spec->change.learners | spec->change.remove;
     scope.destroys = (spec->kind == FAULT_KILL && spec->kill.forever) || kind_has(spec->kind, KIND_BYZANTINE);
@@ -121,7 +122,9 @@ struct fault_scope fault_scope_of(const struct fault_spec *spec) {
     if (spec->kind == FAULT_DNS || spec->kill.move || spec->kill.drop_names) scope.lingers_ns = names_lag_ns(spec);
     if (spec->kind != FAULT_LINK) return scope;
     memcpy(scope.links, spec->links, sizeof scope.links);
-    scope.cuts = (spec->link.cut || spec->link.hold) && !fault_has_filter(spec) && !spec->message[0] && !spec->nth;
+    scope.filters = fault_has_filter(spec) || spec->message[0] || spec->nth;
+    scope.cuts = (spec->link.cut || spec->link.hold) && !scope.filters;
+    scope.filters |= fault_needs(spec) & FAULT_STREAMS;
     if (scope.cuts) return scope;
     scope.lingers_ns = spec->link.delay_ns + spec->link.jitter_ns; /* a `late` message holds up no others */
     scope.lingers_ns += spec->stream.delay_ns;

@@ -220,6 +220,8 @@ struct fault_scope {               /* the nodes and links that a fault affects *
      * never has this flag, so a count of the records that are not slight includes the fault. */
     bool continues;
     enum fault_severity severity;
+    uint8_t kind; /* enum fault_kind */
+    bool filters; /* it applies only to some of the packets on its links */
 };
 struct fault_scope fault_scope_of(const struct fault_spec *spec);
 /* Sets sides[n] to the mask of the nodes that node n reaches and that reach n, directly or through other nodes.

@@ -114,6 +114,7 @@ json_t *cli_run_json(const struct run_info *r);
  * status. */
 typedef int repeat_function(struct cli *c, struct replay *r);
 int cli_repeat_run(struct cli *c, repeat_function *repeat);
+void print_why_unknown(FILE *out, const struct run_info *info); /* prints nothing for another verdict */
 /* If the checks have several causes, prints which one the command follows, and how to choose another. `run` is the id
  * for that advice, or NULL if the command itself has the option. */
 void print_followed_cause(const struct cli *c, const struct check_result *checks, size_t count, const char *cause,

@@ -190,8 +190,9 @@ int cli_check_write_option(const struct cli *c, const struct run_options *o, str
 
 static int check_invalid(const struct cli *c, const struct run_info *info, struct error *e) {
     if (cli_parse_verdict(info->verdict) == VERDICT_INVALID) return 0;
-    return error_set(e, "%s is not invalid, so there is no failure to %s; `harrow runs` lists the others", info->run,
-                     c->command->name);
+    print_why_unknown(stderr, info);
+    return error_set(e, "%s is %s, so there is no failure to %s; `harrow runs` lists the others", info->run,
+                     *info->verdict ? info->verdict : "unfinished", c->command->name);
 }
 
 static int shrink_stored_run(struct cli *c, struct replay *r) {

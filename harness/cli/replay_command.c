@@ -14,9 +14,17 @@
 #include "harness/replay/spans/spans.h"
 #include "targets/node/record.h"
 
+void print_why_unknown(FILE *out, const struct run_info *info) {
+    if (cli_parse_verdict(info->verdict) != VERDICT_UNKNOWN || !*info->detail) return;
+    fprintf(out, "verdict  unknown\nwhy      %s\n", info->detail);
+    fprintf(out, "next     harrow show %s --verbose  # all checks; for remedies, see guides/troubleshooting.md\n",
+            info->run);
+}
+
 /* Prints that the run cannot be replayed, and what to do instead. */
 static int refuse_real_time(struct cli *c, struct replay *r) {
     struct run_options *o = &r->options;
+    print_why_unknown(stderr, &r->info);
     int status = cli_usage(c,
                            "%s ran in the local world, where runs depend on real time and cannot be replayed; you can "
                            "do the following instead",

@@ -43,6 +43,37 @@ check_nemeses() {
     expect_none "the reason for unknown is not also called left out" "$(grep 'left out.*: no effect' out.txt || true)"
 }
 
+check_reasons() {
+    local idle='function(c) sleep(1) c:during(network.loss { between = { 2, 3 } }, 0.0001) end'
+    local regions='network = { regions = { names = { "us", "eu", "ap" }, placement = { "us", "eu", "ap" },
+      rtt = { { 0.001, 0.002, 0.002 }, { 0.002, 0.001, 0.002 }, { 0.002, 0.002, 0.001 } } } }'
+    local fixed='function(c) sleep(2) c:during(network.loss { between = { 1, 2 }, p = 0.5 }, 1) end'
+    try '' "$fixed, $regions" --set leader=ap
+    expect_run "an idle link is explained" 2 \
+        'no packet used the link between n1 and n2, because the leader was n3 in ap; use --set leader=us,'
+    run explain last
+    expect_said "explain repeats that" 254 'why +faults: .*--set leader=us'
+    run check last
+    expect_said "and so does a later check" 2 'the leader was n3 in ap'
+    try '' "$fixed, $regions" --set leader=us
+    expect_status "the advice works" 0
+    try '' "$fixed" --set leader=3
+    expect_run "without regions, it names a node" 2 'the leader was n3; use --set leader=1,'
+    try '' "$idle" --target pbft --set nodes=4
+    expect_run "it does not suggest a setting that the target ignores" 2 'the leader was n.; aim the fault at "leader"'
+
+    try '' 'function(c) sleep(1) c:during(network.loss { p = 0 }, 1) end'
+    expect_run "a fault may be too weak" 2 'it met [0-9]+ packets, and affected none; make it stronger'
+    try '' 'function(c) c:kill(1) sleep(1) c:during(process.pause(1), 1) end'
+    expect_run "or hit a node that is down" 2 'n1 was already down'
+    try '' 'function(c) c:kill(1) sleep(1) c:during(partition.link(1, 2), 1) end' --set leader=3
+    expect_run "or one of its links" 2 'between n1 and n2 while n1 was down'
+    try '' 'function(c) sleep(1) c:during(process.pause(1), 0) end'
+    expect_run "or be too short" 2 'let it last longer'
+    try '' 'function(c) sleep(1) c:during(disk.read_error(1), 1) end'
+    expect_run "or wait for a read" 2 'disk call.*restart'
+}
+
 check_expectations() {
     try 'local must = expect' 'function(c) must("first", true) c:during(process.kill(1), 9)
       must("second", false) end'
@@ -135,6 +166,7 @@ check_lingering() {
 }
 
 check_nemeses
+check_reasons
 check_expectations
 check_needs
 check_partitions

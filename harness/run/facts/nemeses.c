@@ -41,6 +41,7 @@ void collect_nemeses(const struct runner *r, struct facts *f) {
                                         .workload_ended = r->main_end_ns < r->time_ns,
                                         .names_no_leader = t->text.size && !target_names_leader(t),
                                         .leaderless = shape_has_no_leader(&r->declared.shape),
+                                        .moves_leader = t->transfers,
                                         .target = t->title};
     if (!t->transparent) collect_leaders(r, f);
     if (r->script && r->scenario->has_revealed_spares) {
@@ -119,6 +120,7 @@ const struct field nemesis_facts_fields[] = {
     {FIELD(nemesis_facts, workload_ended, AS_FLAG)},
     {FIELD(nemesis_facts, names_no_leader, AS_FLAG)},
     {FIELD(nemesis_facts, leaderless, AS_FLAG)},
+    {FIELD(nemesis_facts, moves_leader, AS_FLAG)},
     {FIELD(nemesis_facts, target, AS_STRING)},
     {FIELD(nemesis_facts, idle_remark, AS_STRING)},
     {0},

@@ -25,6 +25,8 @@ static const struct field scope_fields[] = {
     {FIELD(fault_scope, disk_delay_ns, AS_INTEGER)},
     {FIELD(fault_scope, continues, AS_FLAG)},
     {FIELD(fault_scope, crashes, AS_FLAG)},
+    {FIELD(fault_scope, kind, AS_INTEGER), .below = FAULT_KINDS},
+    {FIELD(fault_scope, filters, AS_FLAG)},
     {0},
 };
 static const struct field lateness_fields[] = {

@@ -211,6 +211,27 @@ static bool is_optional_fault(const struct nemesis_facts *n, uint32_t fault) {
     return false;
 }
 
+/* Of the faults whose lack of effect decides the verdict, explains the one that came closest to having an effect. */
+static void explain_reason(struct judgement *j) {
+    const struct history *h = j->facts->history;
+    uint32_t best = UINT32_MAX;
+    bool has_several_kinds = false;
+    for (uint32_t i = 0; i < h->faults_count; i++) {
+        if (!j->is_reason[i]) continue;
+        has_several_kinds |= best != UINT32_MAX && h->faults[i].name != h->faults[best].name;
+        if (best == UINT32_MAX || h->faults[i].offered > h->faults[best].offered) best = i;
+    }
+    if (best == UINT32_MAX) return;
+
+    struct buffer why = {0};
+    explain_no_effect(j->facts, best, &why);
+    if (why.size && has_several_kinds)
+        detail_append(&j->out, "; for %s, %s", history_text(h, h->faults[best].name), (char *)why.data);
+    else if (why.size)
+        detail_append(&j->out, "; %s", (char *)why.data);
+    buffer_free(&why);
+}
+
 /* Returns the number of kinds. */
 static uint32_t judge_kinds(struct judgement *j) {
     const struct history *h = j->facts->history;
@@ -430,6 +451,7 @@ struct check_result faults_check(const struct facts *f) {
     judge_steps(&j);
     judge_whole_run(&j);
     uint32_t kinds = judge_kinds(&j), idle_nemeses = judge_nemeses(&j);
+    explain_reason(&j);
     judge_twins(&j);
     judge_selections(&j);
 

@@ -34,6 +34,7 @@ struct nemesis_facts {
     bool workload_ended;     /* the workload ended before the scenario's time */
     bool names_no_leader;    /* the target file has neither `leader` nor `status` */
     bool leaderless;         /* its shape says that no node leads */
+    bool moves_leader;       /* --set leader applies to the target */
     const char *role_error;  /* the last error in asking the nodes of a fallback for their roles, or NULL */
     const char *target;      /* its title */
     const char *idle_remark; /* only in runs without log.fallbacks: why a fault had no effect; may be NULL */

@@ -301,6 +301,7 @@ static void a_fault_without_effect_makes_the_run_unknown(void **state) {
     struct steady g = closed_loop(4);
     uint32_t fault = history_fault_start(b.r->history, 0, "cut", "n1 | n2", "#ff0000");
     history_fault_end(b.r->history, fault, 0, 0, 0);
+    b.r->injector.base.scopes = &(struct fault_scope){0}; /* each fault of a run has one */
     bench_run(&b, &g, NULL);
     assert_int_equal(b.result.verdict, VERDICT_UNKNOWN);
     assert_string_equal(run_deciding_check(&b.result)->name, "faults");
