@@ -72,6 +72,10 @@ local function define(globals, name)
   return value
 end
 
+local OWN_VARIABLE = "this is your own variable, declare it with local before you use it"
+local SHORT_NAME_BYTES = 3 -- so short a name resembles others by chance, as "slo" does "set"
+local related = {} -- what the help has found for each name; the search is slow, and a scenario may catch the error
+
 local function hint_for(globals, name)
   if name == "cluster" then
     return "a nemesis receives the cluster as its argument: nemesis = function(cluster) ... end"
@@ -84,8 +88,10 @@ local function hint_for(globals, name)
     end
   end
   local nearest = core.nearest(name, names_in(globals)) or core.nearest(name, names_in(file_of))
-  if nearest then return format("did you mean '%s'?", nearest) end
-  return "if this is your own variable, declare it with local before you use it"
+  local is_typo = nearest and #name > SHORT_NAME_BYTES
+  if not is_typo and related[name] == nil then related[name] = core.functions_about(name) or false end
+  if not is_typo and related[name] then return format("did you mean %s? If %s", related[name], OWN_VARIABLE) end
+  return nearest and format("did you mean '%s'?", nearest) or "if " .. OWN_VARIABLE
 end
 
 local function read_missing(globals, name)

@@ -14,6 +14,8 @@ local ENDINGS = { "", "e", "s", "es", "ed", "ing" }
 local TYPICAL_TEXT_BYTES = 800
 local LEAD_BYTES = 150 -- the start of a text says what it is about
 local EXCERPT_BYTES = 140
+local SUGGESTED_TYPES = { "Check", "Fault", "Nemesis", "Workload" }
+local SUGGESTIONS_MAX, CLOSE_SCORE = 3, 0.7 -- a further suggestion needs this fraction of the best one's score
 
 local function entry_document(entry, all)
   local values = list.map(list.flat { entry.arguments, entry.options }, function(value)
@@ -91,10 +93,10 @@ local function words_of(query)
   return list.without(words, FILLERS)
 end
 
--- Returns the documents that have most of the words in `asked.name`, the best first. `in_title` says whether
+-- Returns the documents that have most of the words of the query, the best first. `in_title` says whether
 -- a document's title has all of the words.
-function search.find(asked)
-  local all, words = documents(asked), words_of(asked.name)
+local function rank(all, query)
+  local words = words_of(query)
   for _, document in ipairs(all) do
     document.text = descriptions.plain(document.text):gsub("%[([^][]*)%]%(#.-%)", "%1")
   end
@@ -108,6 +110,23 @@ function search.find(asked)
   return list.sorted(is_word and found or {}, function(document)
     local is_for_contributors = document.place:find("^internals/")
     return -document.score * document.words ^ 2 * (is_for_contributors and 0.2 or 1)
+  end)
+end
+
+function search.find(asked) return rank(documents(asked), asked.name) end
+
+-- Returns the parts of scenarios that an unknown name may mean, such as operator.restart for "rolling_restart".
+-- Only their names and first paragraphs count, because the rest mentions too much else.
+function search.functions(name)
+  local all = list.map(lookup.api, function(entry)
+    local title = descriptions.written_name(entry)
+    return entry.kind == "function" and list.has(SUGGESTED_TYPES, entry.returns) and not title:find(":") and
+      { title = title, text = entry.text or "", place = title }
+  end)
+  local query = name:gsub("(%l)(%u)", "%1 %2"):gsub("_", " ")
+  local found = list.filter(rank(all, query), function(document) return document.words == #words_of(query) end)
+  return list.map(list.slice(found, 1, SUGGESTIONS_MAX), function(document)
+    return document.score >= CLOSE_SCORE * found[1].score and document.title
   end)
 end
 

@@ -227,7 +227,8 @@ static int new_lua_check(lua_State *L) {
  *| @example available { within = 3 } */
 
 /*| @function majority_serves(options?) -> Check
- *| Checks that the system keeps serving requests during faults, as long as a majority of its nodes is healthy.
+ *| Checks that the system keeps serving requests during faults, as long as a majority of its nodes is healthy. This
+ *| limits the time of a failover, as the clients see it.
  *|
  *| If the target's quorum is not a majority, as in PBFT, that quorum must be healthy instead.
  *|
@@ -324,7 +325,7 @@ static int new_lua_check(lua_State *L) {
  *| @option to seconds = the end of the main phase -- measure until this time */
 
 /*| @function latency(options) -> Check
- *| Checks that percentiles of the [latency](comparisons.md#latency) stay within limits.
+ *| Checks that percentiles of the [latency](comparisons.md#latency) stay within limits, such as those of an SLO.
  *|
  *| Give between one and eight limits. Any percentile can be an option, such as `p90` or `["p97.5"]`.
  *|
@@ -377,7 +378,7 @@ static int new_lua_check(lua_State *L) {
  *| @example throughput_recovers { within = 15 } */
 
 /*| @function success(options?) -> Check
- *| Checks that the system serves a large enough fraction of the requests.
+ *| Checks that the system serves a large enough fraction of the requests, as an SLO may require.
  *|
  *| A request that times out before any client is free to send it counts as not [served](checks.md#outages). If the
  *| run misses the limit only because the workload has too few `clients`, the verdict is unknown.

@@ -7,7 +7,9 @@
 #include "harness/script/runtime/runtime.h"
 
 #include "base/cluster/service_sets.h"
+#include "base/json.h"
 #include "base/lua/inherit.h"
+#include "reports/render.h"
 #include "targets/protocols/layout.h"
 #include "targets/runtime/target_file.h"
 #include "targets/target.h"
@@ -221,6 +223,18 @@ static int core_nearest_name(lua_State *L) {
     for (; count < size && lua_rawgeti(L, 2, (lua_Integer)count + 1) == LUA_TSTRING; lua_pop(L, 1))
         names[count++] = lua_tostring(L, -1);
     lua_pushstring(L, nearest_name(word, names, count));
+    return 1;
+}
+
+/* functions_about(name): returns a text that lists the functions which the help finds for these words; or nil. */
+static int core_functions_about(lua_State *L) {
+    json_t *name = json_text(luaL_checkstring(L, 1)), *found = render_list("api.search.functions", name);
+    char text[256] = "";
+    for (size_t i = 0; i < json_array_size(found); i++)
+        string_append(text, sizeof text, "%s%s", i ? " or " : "", json_string_value(json_array_get(found, i)));
+    json_decref(name);
+    json_decref(found);
+    lua_pushstring(L, *text ? text : NULL);
     return 1;
 }
 
@@ -708,6 +722,7 @@ void core_open(lua_State *L) {
                                          {"warn_of_nil", core_warn_of_nil},
                                          {"import", core_import},
                                          {"nearest", core_nearest_name},
+                                         {"functions_about", core_functions_about},
                                          {"with_inherited", inherit_keys_for_lua},
                                          {"parameters", core_parameter_names},
                                          {NULL, NULL}};

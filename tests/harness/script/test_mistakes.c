@@ -95,6 +95,9 @@ static void options_of_workloads(void **state) {
         {"\nlocal w = leases { ttl = '2s' }", "test.lua:2: leases: ttl must be a number, not a string"},
         {"\nlocal w = watch { rate = -1 }", "test.lua:2: watch: rate must be a number from 0.001 to 1000000, not -1"},
         {"\nlocal w = watch { clients = 3 }", "test.lua:2: watch: of 3 clients, at most 2 can watch, not 4"},
+        {"\nlocal c = failover {}", "test.lua:2: undeclared global 'failover'; did you mean majority_serves..."},
+        {"\nlocal c = slo {}", "test.lua:2: undeclared global 'slo'; did you mean latency or success? If this..."},
+        {"\nrolling_restart()", "test.lua:2: undeclared global 'rolling_restart'; did you mean operator.restart..."},
         {"\nlocal w = elections {}", "test.lua:2: undeclared global 'elections'; did you mean 'election'?"},
     };
     expect_all(mistakes, sizeof mistakes / sizeof *mistakes);
