@@ -2,7 +2,8 @@
 --
 -- Operations may be microseconds or minutes apart, so time is not to scale. The axis keeps the order of all moments,
 -- gives each gap between two of them a width that grows with its logarithm, and adds room for each operation. What
--- precedes what, and what overlaps, is exact; that is what a violation is about.
+-- precedes what, and what overlaps, is exact; that is what a violation is about. An outage or a slow period is about
+-- lengths instead, so its picture is to scale.
 local html = require "reports.html"
 local list = require "reports.list"
 local text = require "reports.text"
@@ -18,6 +19,8 @@ local DOWNS_MAX = 7 -- causes of "down" below the picture, and times of each
 local OP_ROOM, MARGIN_LEFT, MARGIN_RIGHT = 5, 0.9, 1 -- the shortest gap has the width 1
 local LABEL_BYTES_USUAL, LABEL_BYTES_MAX = 22, 50 -- a longer label gets more room
 local CAUSE_BYTES_MAX = 160 -- an older run has only the log line about an exit, with the end of the node's log
+local LEAD_MAX = 2 -- a picture to scale goes back to its cause by at most this many lengths of the trouble
+local MARGIN = 0.1 -- on each side of such a picture, as a fraction of what it shows
 local ROUNDING = 1e-3 -- seconds; an outage often ends because the next fault begins
 local HEIGHT, GAP = 30, 12 -- pixels: of an operation's lane, and between the groups of lanes
 
@@ -116,13 +119,13 @@ local function event_lanes(data, check, span)
     local bar = { start = time, stop = time, colour = step.offending and "bad" or "ok", look = "point",
       text = effects and step.text .. " → " .. effects or step.text,
       short = effects and common.node(step.node) .. " " .. effects or nil }
-    return { name = step.offending and "broken here" or "before that", bars = { bar }, height = HEIGHT,
+    return { name = step.offending and "violation" or "before that", bars = { bar }, height = HEIGHT,
       stressed = true }
   end)
   if list.find(steps, function(step) return step.offending end) then return all end
   local bar = { start = span.start, stop = span.stop, colour = "bad", text = check.detail, short = check.title,
     look = span.start == span.stop and "point" or "boxed" }
-  table.insert(all, { name = check.has_time and "broken here" or "judged here", bars = { bar }, height = HEIGHT,
+  table.insert(all, { name = check.has_time and "violation" or "judged here", bars = { bar }, height = HEIGHT,
     stressed = true })
   return all
 end
@@ -159,6 +162,20 @@ local function axis_of(main, moments, duration)
   return share, { start = times[1], stop = math.min(times[#times], duration) }, moments
 end
 
+-- The same to scale. It shows `span`, and the last of the moments before it unless that would leave `span` no room.
+local function linear_axis(span, moments, duration)
+  local first, length = span.start, span.stop - span.start
+  moments = list.sorted(list.flat { moments, { span.start, span.stop } }, function(time) return time end)
+  for _, time in ipairs(moments) do
+    if time < span.start and time >= span.start - LEAD_MAX * length then first = time end
+  end
+  local margin = MARGIN * (span.stop - first)
+  local from, to = first - margin, span.stop + margin
+  local function share(time) return math.max(0, math.min((time - from) / (to - from), 1)) end
+  return share, { start = from, stop = math.min(to, duration) },
+    common.distinct(list.filter(moments, function(time) return time >= from and time <= to end))
+end
+
 -- Times in `span` come first, in case there is no room for all. Of those that read the same, only the first is kept.
 local function ticks_of(moments, share, span)
   local digits = common.digits(moments[#moments] - moments[1])
@@ -189,7 +206,7 @@ local function add_context(all, data, check, span, first)
     bar.text = ("%s, from %s%s"):format(bar.text, common.moment(fault.start),
       fault.stop < data.duration and " to " .. common.moment(fault.stop) or "")
     if data.untimed then bar.text = lanes.fault_text(fault) end
-    return { name = is_earlier and "earlier fault" or "fault", bars = { bar } }
+    return { name = is_earlier and "earlier fault" or "fault", bars = { bar }, fault = fault }
   end))
   local nodes, involved, elected = lanes.nodes(data.cluster, faults), scene.nodes(data, check, span), {}
   for _, lane in ipairs(nodes) do
@@ -262,7 +279,15 @@ function scene.picture(data, check)
     end
   end
   local context, faults_left_out, faults = add_context(all, data, check, span, span_of(main).start)
-  local share, shown, moments = axis_of(main, context, data.duration)
+  local to_scale = not is_proof and not data.untimed and span.stop > span.start
+  local share, shown, moments
+  if to_scale then
+    share, shown, moments = linear_axis(span, context, data.duration)
+    all = list.filter(all, function(lane) return not lane.fault or common.overlap(lane.fault, shown) end)
+    faults = list.filter(faults, function(fault) return common.overlap(fault, shown) end)
+  else
+    share, shown, moments = axis_of(main, context, data.duration)
+  end
   local drawn, cut = lanes.within(all, shown, function(bar)
     local placed = { colour = bar.colour, look = bar.look, text = bar.text, short = bar.short, op = bar.op,
       start = share(bar.start), stop = share(bar.stop), tip = bar.tip }
@@ -279,7 +304,8 @@ function scene.picture(data, check)
     down_notes(data, shown, faults),
     common.note {
       is_proof and "Red: where the violation showed. " or #ops > 0 and "The operations are examples. ",
-      "The order of all starts and ends is exact, but the distances are not to scale.",
+      to_scale and "Time is to scale." or
+        "The order of all starts and ends is exact, but the distances are not to scale.",
       #essential < #check.ops and
         { " Not drawn: ", text.plural(#check.ops - #essential, "operation"), " that only added what was read." },
       check.ops_count - #check.ops + #essential > #ops and

@@ -115,7 +115,7 @@ end
 local function plot_panels(data, x)
   local latency = { { "p50", "p50" }, { "p99", "p99" } }
   return {
-    x.curve and x.curve[1] and panel("risk", "Continuations that fail",
+    x.curve and x.curve[1] and panel("risk", "Chance of failure",
       { "the run is repeated up to a time, and continued with ", x.seeds, " other seeds" }),
     #data.plots.load > 0 and panel("load", "Load", common.legend(LOAD_CURVES)),
     #data.plots.blocks > 0 and {

@@ -347,7 +347,7 @@ static void an_outage_is_shown_with_its_time_and_the_latest_fault(void **state) 
     assert_true(has(f->page, "<dd>30.000 s to 34.500 s</dd>"));
     assert_true(has(f->page, "faults at that time</dt><dd>none<"));
     assert_true(has(f->page, "latest fault</dt><dd>partition halves"));
-    assert_true(has(f->page, "\"name\":\"broken here\"") && has(f->page, "\"name\":\"earlier fault\""));
+    assert_true(has(f->page, "\"name\":\"violation\"") && has(f->page, "Time is to scale."));
 }
 
 static void check_page(struct fixture *f, const char *model) {
