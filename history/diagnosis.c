@@ -1,11 +1,23 @@
 /* Puts a diagnosis into words, for the reason of a check and for reports. */
 #include "history/diagnosis.h"
 
+#include <sys/param.h>
+
 #include "base/clock.h"
+
+#define START_NS_MAX (5 * NS_PER_S) /* misses that go on for longer belong to the fault, and not to its start */
+
+static const char *phrase_of(const struct suspect *s, struct fault_names names) {
+    if (!names.phrase || s->is_surge || s->fault >= names.history->faults_count) return NULL;
+    return names.phrase(names.history, &names.history->faults[s->fault], names.nodes);
+}
 
 static void print_suspect(const struct suspect *s, struct fault_names names, struct buffer *out) {
     const struct history *h = names.history;
-    if (s->is_surge || s->fault >= h->faults_count) { /* a stored result may be damaged */
+    const char *phrase = phrase_of(s, names);
+    if (phrase) {
+        buffer_printf(out, "%s", phrase);
+    } else if (s->is_surge || s->fault >= h->faults_count) { /* a stored result may be damaged */
         buffer_printf(out, "the %s", s->is_surge ? "surge" : "fault");
     } else {
         const struct fault_record *f = &h->faults[s->fault];
@@ -22,6 +34,7 @@ static void print_suspect(const struct suspect *s, struct fault_names names, str
 void diagnosis_print_onset(const struct diagnosis *d, struct fault_names names, struct buffer *out) {
     const struct suspect *s = &d->nearest;
     uint64_t began_ns = diagnosis_began_ns(d);
+    names.phrase = NULL; /* "0.5 s into" needs a period, and "the kill" is a moment */
     switch (d->onset) {
     case ONSET_AT_START: buffer_printf(out, "with "); break;
     case ONSET_DURING: buffer_printf(out, "%.3f s into ", ns_to_seconds(began_ns - s->from_ns)); break;
@@ -38,8 +51,18 @@ static bool suspect_leads(const struct diagnosis *d) {
     return 2 * d->suspects[0].misses > d->misses;
 }
 
+/* If the misses of the main suspect all began around its start, returns how close to it, in tenths of a second and
+ * rounded up. Otherwise returns 0. */
+static uint64_t tenths_from_start(const struct diagnosis *d) {
+    const struct suspect *s = d->suspects;
+    if (!suspect_leads(d) || d->trouble == TROUBLE_LOW_RATE || s->misses != d->misses_in_period) return 0;
+    uint64_t before_ns = s->from_ns - MIN(d->from_ns, s->from_ns), after_ns = MAX(d->to_ns, s->from_ns) - s->from_ns;
+    uint64_t reach_ns = MAX(before_ns, after_ns);
+    return reach_ns < MIN((s->to_ns - s->from_ns) / 2, START_NS_MAX) ? reach_ns / (NS_PER_S / 10) + 1 : 0;
+}
+
 static void print_period(const struct diagnosis *d, struct buffer *out) {
-    const char *verb = d->trouble == TROUBLE_LOW_RATE ? "lay" : d->misses_in_period == 1 ? "was due" : "were due";
+    const char *verb = d->trouble == TROUBLE_LOW_RATE ? "lay" : "began";
     buffer_printf(out, "%s between %.3f s and %.3f s", verb, ns_to_seconds(d->from_ns), ns_to_seconds(d->to_ns));
 }
 
@@ -56,19 +79,26 @@ void diagnosis_print_misses(const struct diagnosis *d, struct fault_names names,
     if (d->trouble == TROUBLE_UNSERVED) buffer_printf(out, "unserved request%s ", s);
     if (d->trouble == TROUBLE_LOW_RATE) buffer_printf(out, "interval%s of %.9g %s below the minimum ", s, length, unit);
 
-    if (suspect_leads(d)) {
-        buffer_printf(out, "met ");
+    if (tenths_from_start(d)) {
+        buffer_printf(out, "began within %.1f s of %s", (double)tenths_from_start(d) / 10,
+                      phrase_of(d->suspects, names) ? "" : "the start of ");
+        print_suspect(d->suspects, names, out);
+    } else if (suspect_leads(d)) {
+        buffer_printf(out, "coincided with ");
         print_suspect(d->suspects, names, out);
     } else {
         print_period(d, out);
-        buffer_printf(out, ", beginning ");
+        buffer_printf(out, ", the first ");
         diagnosis_print_onset(d, names, out);
     }
 }
 
 void diagnosis_print_details(const struct diagnosis *d, struct fault_names names, struct buffer *out) {
-    if (suspect_leads(d)) {
-        buffer_printf(out, "%lu of the %lu ", d->misses_in_period, d->misses);
+    if (suspect_leads(d) && !tenths_from_start(d)) {
+        if (d->misses_in_period < d->misses)
+            buffer_printf(out, "%lu ", d->misses_in_period);
+        else
+            buffer_printf(out, "%s ", d->misses == 1 ? "It" : "They");
         print_period(d, out);
         buffer_printf(out, ".\n");
     }
@@ -77,12 +107,12 @@ void diagnosis_print_details(const struct diagnosis *d, struct fault_names names
     for (uint32_t i = 0; i < SUSPECTS_MAX && d->suspects[i].misses; i++) {
         rest -= d->suspects[i].misses;
         if (i == 0 && suspect_leads(d)) continue;
-        buffer_printf(out, "%lu %smet ", d->suspects[i].misses, i ? "more " : "");
+        buffer_printf(out, "%lu %scoincided with ", d->suspects[i].misses, i ? "more " : "");
         print_suspect(&d->suspects[i], names, out);
         buffer_printf(out, ".\n");
     }
     if (rest)
-        buffer_printf(out, "%lu met %s.\n", rest,
+        buffer_printf(out, "%lu coincided with %s.\n", rest,
                       d->suspects[0].misses ? "other faults or surges" : "faults or surges, of which none stands out");
-    if (d->calm_misses) buffer_printf(out, "%lu met no fault or surge.\n", d->calm_misses);
+    if (d->calm_misses) buffer_printf(out, "%lu coincided with no fault or surge.\n", d->calm_misses);
 }

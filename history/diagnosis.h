@@ -59,6 +59,8 @@ struct fault_names {
     /* Without this function, a fault is called by its name in the history. */
     const char *(*title)(const struct history *h, const struct fault_record *f, uint32_t nodes);
     uint32_t nodes;
+    /* May be NULL. Returns words for misses, such as "the kill of the leader, n4"; or NULL to use the title. */
+    const char *(*phrase)(const struct history *h, const struct fault_record *f, uint32_t nodes);
 };
 /* Appends words such as `with the fault "kill" (5.000 s to 10.000 s)`, which follow "it began". */
 void diagnosis_print_onset(const struct diagnosis *d, struct fault_names names, struct buffer *out);

@@ -92,6 +92,15 @@ void report_operation_table(const struct report_input *in, struct buffer *out);
  * temporary, and may hold any bytes of the scenario's names. */
 const char *fault_title(const struct history *h, const struct fault_record *f, uint32_t nodes);
 const char *fault_further_parameters(const struct fault_record *f); /* those that its title lacks */
+struct fault_role {                                                 /* of the nodes that a fault hit, when it began */
+    uint32_t nodes; /* the leader if it hit that; or else its nodes if all were followers; 0 if no role is known */
+    bool is_leader;
+    /* These texts are temporary. */
+    const char *names;  /* of those nodes */
+    const char *phrase; /* such as "the kill of the leader"; NULL if the fault has no such name */
+};
+struct fault_role fault_role_of(const struct history *h, const struct fault_record *f, uint32_t nodes);
+const char *fault_title_with_role(const struct history *h, const struct fault_record *f, uint32_t nodes);
 
 /* Appends an operation as plain text, such as "read k1 -> 3". Of a long list, it prints only the ends. */
 void op_print_briefly(const struct history *h, uint32_t op, struct buffer *out);

@@ -31,7 +31,7 @@ static void drop_result(const struct run_options *o, struct run_result *out) {
     *out = (struct run_result){0};
 }
 
-static bool is_any_fault(const void *ctx, uint32_t index) {
+static bool is_any_fault(const void *ctx, const struct history *h, const struct fault_record *f) {
     return true;
 }
 

@@ -35,8 +35,9 @@ struct journal {
     size_t count, capacity;
 };
 
-struct fault_choice { /* selects faults by their index in the history; all zero: none */
-    bool (*has)(const void *ctx, uint32_t fault);
+struct fault_choice { /* selects faults as they begin; all zero: none */
+    /* `f` will be the next fault of the history. It has its start, its name, and the nodes and links that it hits. */
+    bool (*has)(const void *ctx, const struct history *h, const struct fault_record *f);
     const void *ctx;
 };
 

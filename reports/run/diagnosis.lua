@@ -20,11 +20,11 @@ local text = require "reports.text"
 --| or end came last before that, unless it had ended more than 3 s earlier. It leaves out faults that had no effect.
 --| `throughput_recovers` names the one with which the disturbance began.
 --|
---| A slow operation *meets* a fault that was active before the operation passed the limit. For an unserved request,
---| that time is twice the median latency. A fault *stands out* if misses are at least twice as frequent in it as
---| without faults. harrow names up to three such faults. The first is the one whose fraction of the misses exceeds its
---| fraction of the other requests by most, and the period is chosen likewise. Each miss counts for one fault only. If a
---| check misses several percentiles, harrow explains the highest.
+--| A slow operation *coincides* with a fault that was active before it passed the limit. For an unserved request,
+--| that time is twice the median latency. An operation *begins* when it is due. A fault *stands out* if misses are at
+--| least twice as frequent in it as without faults. harrow names up to three such faults. The first is the one whose
+--| fraction of the misses exceeds its fraction of the other requests by most, and the period is chosen likewise. Each
+--| miss counts for one fault only. If a check misses several percentiles, harrow explains the highest.
 --|
 --| All of this shows only what coincided. `harrow explain` tests which faults are needed.
 local diagnosis = {}

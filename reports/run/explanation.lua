@@ -40,6 +40,16 @@ end
 
 local function count_needed(c, answer) return #list.filter(c.faults, function(f) return f.needed == answer end) end
 
+local function needed_faults(c)
+  return list.filter(c.faults, function(fault) return fault.needed == "yes" or fault.needed == "probably" end)
+end
+
+local function need(fault)
+  local what = fault.phrase and ("%s, %s"):format(fault.phrase, period(fault)) or
+    ("this fault, %s: %s"):format(period(fault), fault.text)
+  return ("The failure %sneeds %s."):format(fault.needed == "yes" and "" or "probably ", what)
+end
+
 local function together(c)
   local t, spare = c.together, count_needed(c, "no")
   if not t then return nil end
@@ -105,10 +115,9 @@ end
 -- Sums up the contrast in a list of sentences. `rest` says where the faults are listed that it leaves out.
 local function findings_of(x, rest)
   local c = x.contrast or {}
-  local needed = list.filter(c.faults, function(fault) return fault.needed == "yes" or fault.needed == "probably" end)
+  local needed = needed_faults(c)
   local texts = list.map(common.last(needed, FINDINGS_MAX), function(fault)
-    return ("The failure %sneeds this fault, %s: %s. %s."):format(fault.needed == "yes" and "" or "probably ",
-      period(fault), fault.text, evidence(fault, "it"))
+    return need(fault) .. (" %s."):format(evidence(fault, "it"))
   end)
   if #needed > FINDINGS_MAX then
     local more = text.plural(#needed - FINDINGS_MAX, "earlier fault")
@@ -128,9 +137,10 @@ local function summary(x)
   if x.certain == 0 then
     return ("The failure does not depend on chance: all %d other seeds failed, too. It %s"):format(x.seeds, visible)
   end
-  local likely = is_positive(x.likely) and ("became likely at %.3f s and"):format(x.likely) or
-    "was likely from the start and became"
-  return ("The failure %s certain at %.3f s. It %s"):format(likely, x.certain, visible)
+  local likely, certain = ("%.3f s"):format(x.likely or 0), ("%.3f s"):format(x.certain)
+  if likely == certain then return ("From %s, the failure was certain. It %s"):format(certain, visible) end
+  return ("The failure was likely from %s, and certain from %s. It %s"):format(
+    is_positive(x.likely) and likely or "the start", certain, visible)
 end
 
 local function selection(x)
@@ -213,6 +223,7 @@ end
 
 local function print_contrast(x, say)
   local c, late = x.contrast, late_packets(x.late_packets)
+  for _, fault in ipairs(needed_faults(c)) do say("%s", one_line(need(fault))) end
   say("%s%s\n", late and late .. "\n\n" or "", runs(c))
   if #c.faults > 0 then
     say "Which faults the failure needs:\n  needed    fail with  fail without  without, other seeds  fault"

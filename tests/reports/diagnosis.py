@@ -17,6 +17,7 @@ TIME = 20
 DECOY = "clock.skew(1, { offset = 0.05 })"  # harmless, but too much for a slight fault
 KILL = 'process.kill("leader")'
 SLOW_WRITES = 'latency { p99 = 0.05, operation = "write" }'
+MET = "coincided with|within [\\d.]+ s of(?: the start of)?"
 NUMBER = r"(\d+\.\d{3}) s"
 
 
@@ -58,16 +59,16 @@ def cases(r, at):
         Case("an outage follows a healing", available, "after the end of", (DECOY, at - 2, at - 0.7),
              plan=outage + "22"),
         Case("an outage without a cause", available, "while no fault was in effect", (), [later], outage + "19.5"),
-        Case("a slow disk, and a kill with a higher p99", SLOW_WRITES, "met",
+        Case("a slow disk, and a kill with a higher p99", SLOW_WRITES, MET,
              ('disk.slow("followers", { by = 0.06 })', at, end), [all_along, later, (KILL, 17, 18)]),
-        Case("a surge", SLOW_WRITES, "met", ("", at, end), [all_along], resolution=0.5,
+        Case("a surge", SLOW_WRITES, MET, ("", at, end), [all_along], resolution=0.5,
              fields=f"cluster = {{ apply_cost = 0.005 }}, surge = {{ from = {at}, to = {end}, factor = 6 }},"),
         Case("a slowdown follows a healing", SLOW_WRITES, "after the end of", (DECOY, at - 2, at - 0.7), plan=slow),
         Case("a slowdown without a cause", SLOW_WRITES, "while no fault was in effect", (),
              [(DECOY, end - 1, end + 1)], slow),
-        Case("refused requests", "success { at_least = 0.99 }", "met", (DECOY, at, end), [all_along, later],
+        Case("refused requests", "success { at_least = 0.99 }", MET, (DECOY, at, end), [all_along, later],
              f"refuse {at} {end}"),
-        Case("a low throughput", "throughput { at_least = 36 }", "met", (DECOY, at, end), [all_along],
+        Case("a low throughput", "throughput { at_least = 36 }", MET, (DECOY, at, end), [all_along],
              f"refuse {at} {end}", resolution=1),
     ]
 
@@ -90,7 +91,8 @@ def harrow(*arguments):
 
 def names_fault(case, text):
     """The first fault in the text must be the planted one."""
-    first = re.search(rf'the (?:fault ".*?"|surge) \({NUMBER} to {NUMBER}\)|while no fault was in effect', text)
+    first = re.search(rf'the (?:fault ".*?"|surge|kill of [\w ,]+?) \({NUMBER} to {NUMBER}\)|while no fault was in effect',
+                      text)
     if not first or not case.fault:
         return bool(first) and first[0] == case.words
     return (first.groups() == tuple(f"{time:.3f}" for time in case.fault[1:])

@@ -152,8 +152,14 @@ static int begin_change(struct injector *in, struct fault_request r, uint32_t *r
 
 static bool is_skipped(const struct injector *in, const struct fault_request *r) {
     const struct fault_choice *single = &in->options->leave_out;
-    return in->options->without >> r->spec.kind & 1 || (r->takes_over && in->skipped[r->predecessor]) ||
-           (single->has && single->has(single->ctx, in->base.history->faults_count));
+    if (in->options->without >> r->spec.kind & 1 || (r->takes_over && in->skipped[r->predecessor])) return true;
+    if (!single->has) return false;
+
+    struct history *h = in->base.history;
+    struct fault_scope scope = fault_scope_of(&r->spec);
+    struct fault_record f = {.name = history_intern(h, r->name), .start_ns = world_now_ns(in->base.world)};
+    describe_fault(&f, &r->spec, &scope);
+    return single->has(single->ctx, h, &f);
 }
 
 /* Returns -1 unless the system survives without these nodes. `how` says what would happen to them. */

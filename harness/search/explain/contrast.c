@@ -4,7 +4,11 @@
  *
  * Neighbours inherit the nodes' memory. A program that has seeded its random generator at its start chooses the same
  * election timeouts in all of them, so they may all pass where a third of the seeds fail. Therefore harrow also leaves
- * the fault out of runs whose world has another seed from the start. */
+ * the fault out of runs whose world has another seed from the start.
+ *
+ * With another seed, another node may lead. Suppose that a scenario kills n1 to n5 in turn, and fails at the kill of
+ * the leader, n4. If n2 leads instead, the run fails without the kill of n4, which says nothing about that kill. So
+ * these runs also lack the faults that take over its role: here, the kill of n2. */
 #include "harness/search/explain/contrast.h"
 
 #include <sys/mman.h>
@@ -38,12 +42,41 @@ struct contrast {
     struct log_contrast lines;
 };
 
-static bool is_left_out(const void *ctx, uint32_t fault) {
-    const struct contrast *c = ctx;
+static bool is_left_out(const struct contrast *c, uint32_t fault) {
     for (uint32_t i = 0; i < c->experiments_count; i++)
         if (fault >= c->experiments[i].first && fault < c->experiments[i].end)
             return c->neighbours[c->lines.neighbour].left_out >> i & 1;
     return false;
+}
+
+/* A timeline appends " #3" to the names of its faults. */
+static bool fault_names_match(const char *a, const char *b) {
+    size_t size = strcspn(a, "#");
+    return size == strcspn(b, "#") && strncmp(a, b, size) == 0;
+}
+
+static uint32_t slots_of(const struct contrast *c) {
+    return c->failure->nodes + c->failure->spares;
+}
+
+static bool hit_leader(const struct contrast *c, uint32_t fault) {
+    return fault < c->h->faults_count && fault_role_of(c->h, &c->h->faults[fault], slots_of(c)).is_leader;
+}
+
+/* Whether a fault hits the leader only in this run, in the place of one of its kind that is left out. */
+static bool takes_over_role(const struct contrast *c, const struct history *h, const struct fault_record *f) {
+    if (hit_leader(c, h->faults_count) || !fault_role_of(h, f, slots_of(c)).is_leader) return false;
+    for (uint32_t i = 0; i < c->h->faults_count; i++)
+        if (is_left_out(c, i) && hit_leader(c, i) &&
+            fault_names_match(history_text(c->h, c->h->faults[i].name), history_text(h, f->name)))
+            return true;
+    return false;
+}
+
+static bool leaves_out(const void *ctx, const struct history *h, const struct fault_record *f) {
+    const struct contrast *c = ctx;
+    return is_left_out(c, h->faults_count) ||
+           (c->neighbours[c->lines.neighbour].branch_ns == OTHER_SEED && takes_over_role(c, h, f));
 }
 
 /* A nemesis that reacts to the cluster may go another way, and a transfer is recorded only after it has happened. */
@@ -205,7 +238,7 @@ static json_t *experiment_json(const struct contrast *c, const struct experiment
     if (x->first == x->end) return o;
     const struct fault_record *f = &c->h->faults[x->first];
     uint64_t end_ns = c->h->faults[x->end - 1].end_ns;
-    const char *title = fault_title(c->h, f, c->failure->nodes + c->failure->spares);
+    const char *title = fault_title_with_role(c->h, f, slots_of(c));
     const char *parameters = fault_further_parameters(f);
     char *text = x->end - x->first > 1 ? xformat("the first %u faults", x->end - x->first)
                                        : xformat("%s%s%s", title, *parameters ? "; " : "", parameters);
@@ -213,6 +246,10 @@ static json_t *experiment_json(const struct contrast *c, const struct experiment
                                         end_ns == UINT64_MAX ? json_null() : json_real(ns_to_seconds(end_ns)), "text",
                                         json_text(text)));
     free(text);
+
+    struct fault_role role = x->end - x->first > 1 ? (struct fault_role){0} : fault_role_of(c->h, f, slots_of(c));
+    if (role.nodes) json_object_set_new(o, "role", json_string(role.is_leader ? "leader" : "follower"));
+    if (role.phrase) json_object_set_new(o, "phrase", json_text(text_printf("%s (%s)", role.phrase, role.names)));
     return o;
 }
 
@@ -265,6 +302,9 @@ static uint64_t failure_end_ns(const struct run_result *r, const struct history 
  *| `yes` at most once in 50 times, and `probably` at most once in 5 times. harrow can miss a lower rate of failure. To
  *| measure that rate, use `harrow test --without` with many seeds.
  *|
+ *| Another seed may have another leader. So if the fault hit the leader, those runs also lack any fault of the same
+ *| kind that hits the leader in its place.
+ *|
  *| If either of two faults is enough to cause the failure, both are marked `no`. To detect this case, harrow also tries
  *| removing all faults marked `no` at once.
  *|
@@ -288,7 +328,7 @@ void contrast_write(const struct run_options *o, const struct run_result *r, con
     c.options.time_ns = failure_ns + RUN_ON_NS < r->time_ns ? failure_ns + RUN_ON_NS : r->time_ns;
     c.options.report = false;
     c.options.branch_keeps_script = true;
-    c.options.leave_out = (struct fault_choice){is_left_out, &c};
+    c.options.leave_out = (struct fault_choice){leaves_out, &c};
     c.options.observers.on_log_line = log_contrast_add;
     c.options.observers.log_ctx = &c.lines;
     c.pool.work = run_neighbour;

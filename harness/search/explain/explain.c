@@ -99,7 +99,8 @@ static json_t *time_json(const struct point *p) {
  *| @option contrast object = absent -- for an outage or a [third-party system](runs.md#third-party-systems): the
  *|   `failing` and `passing` neighbours, and the results of removing single `faults` or several `together`. Each result
  *|   has `needed`, the p-value `chance`, and the counts `runs` and `failed`, both `with` and `without` the fault. Its
- *|   `other_seeds` has these counts for the runs with other seeds, which also lack the fault
+ *|   `other_seeds` has these counts for the runs with other seeds, which also lack the fault. If harrow knows
+ *|   it, a fault has the `role` of its nodes, `"leader"` or `"follower"`, and may have a `phrase` that names it by that
  *| @option lines object[] = absent -- the suspicious log lines, each with `time`, `node`, `program`, `text`, `failing`
  *|   and `passing`
  *| @option late_packets object = absent -- the late packets, listed under `links`

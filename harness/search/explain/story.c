@@ -92,7 +92,7 @@ static void insert_faults(json_t *steps, const struct history *h, uint32_t nodes
             (shown >= FAULTS_SHOWN / 2 + 1 && f->end_ns < certain_ns))
             continue;
         if (f->end_ns + NS_PER_US < failure_ns) insert_fault(steps, fault_title(h, f, nodes), f->end_ns, "ends");
-        insert_fault(steps, fault_title(h, f, nodes), f->start_ns, "begins");
+        insert_fault(steps, fault_title_with_role(h, f, nodes), f->start_ns, "begins");
         shown++;
     }
 }

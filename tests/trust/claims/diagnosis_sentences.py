@@ -7,7 +7,7 @@ from history import MS, S
 from reading import milliseconds
 
 TIME = r"\d+\.\d{3}"
-FAULT = rf'the fault "[^"]*" \({TIME} s to {TIME} s\)'
+FAULT = rf'the (?:fault "[^"]*"|[a-z ]+ of (?:the leader|a follower|followers),(?: n\d+)+) \({TIME} s to {TIME} s\)'
 ONSET = (rf"(while no fault was in effect|(?:with|at the end of|{TIME} s (?:into|after the end of)) {FAULT}"
          r"(?:, with \d+ more in effect)?)")
 MISSES = (r"(?:(\d+) of the|All|The) (\d+) "
@@ -61,6 +61,12 @@ def met_fault(report, part, whole, what, text):
     return fault and counts_hold(part, whole, times, more, fault.start_ns - reach, fault.end_ns, MS + reach / 20)
 
 
+def near_start(report, part, whole, what, seconds, text):
+    (times, more, _), fault, reach = misses_of(report.run, what), fault_in(report.run, text), float(seconds) * S
+    near = fault and sum(abs(t - fault.start_ns) <= reach + MS for t in times)
+    return fault and 0 <= int(whole) - len(times) <= more and int(part or whole) <= near + more
+
+
 def in_period(report, part, whole, what, period, onset):
     (times, more, _), (start, end) = misses_of(report.run, what), times_in(period)
     return counts_hold(part, whole, times, more, start, end, MS) and is_onset(report.run, start, onset)
@@ -73,8 +79,9 @@ def outage_began(report, time, onset):
 
 
 SENTENCES = {
-    rf"{MISSES} met ({FAULT})": met_fault,
-    rf"{MISSES} (?:lay|was due|were due) between ({TIME} s and {TIME} s), beginning {ONSET}": in_period,
+    rf"{MISSES} coincided with ({FAULT})": met_fault,
+    rf"{MISSES} began within (\d+\.\d) s of (?:the start of )?({FAULT})": near_start,
+    rf"{MISSES} (?:lay|began) between ({TIME} s and {TIME} s), the first {ONSET}": in_period,
     rf"The trouble began at about ({TIME} s), {ONSET}": outage_began,
     rf"The check followed it until ({TIME}) s, but the metrics end with the main phase, at ({TIME}) s":
         lambda r, until, end: float(until) >= float(end) == r.run.end / S,

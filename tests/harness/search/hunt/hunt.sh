@@ -148,6 +148,7 @@ run run example.lua "${mutant[@]}" --no-report
 run explain last --json
 expect "explain --json is JSON" is_json <out.txt
 expect "a failure is certain before it shows" holds "$(field certain <out.txt) <= $(field visible <out.txt)"
+expect_says "and the text says since when" "$err" '^(From [0-9.]+ s, the failure was certain|.*, and certain from )'
 expect_says "it shows in the step that counts the old vote" "$err" '^=> .* gets "vote term=[0-9]+ yes"'
 run run calm --time 6 --no-report
 expect_refused "a valid run has no explanation" 'no failure to explain' explain last
