@@ -61,6 +61,7 @@ struct fault_record {
     char parameters[128];                /* e.g. "delay 0.3 s, jitter 0.01 s" */
     bool cuts;                           /* it drops all traffic on its links */
     bool is_left_out;                    /* it was recorded, but not injected */
+    uint32_t line;                       /* of the scenario that started or created it, or 0; in memory only */
 };
 
 enum sample_kind {

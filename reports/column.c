@@ -20,6 +20,7 @@ struct place { /* of the next cell */
     uint64_t start_ns;
     struct client_effects effects;
     bool is_single; /* the block is one fault, and another may have the same title */
+    uint32_t line;
 };
 
 static void increase(json_t *object, const char *key, uint64_t by) {
@@ -41,6 +42,7 @@ static json_t *add_cell(const struct place *at, const char *id, struct compare_r
                                               json_text(text_or(at->name, at->block)), "start",
                                               (double)at->start_ns / 1e9, "more_is_better", row.more_is_better,
                                               "values"));
+        if (at->line) json_object_set_new(json_object_get(cell, UNPRINTED), "line", json_integer(at->line));
         if (at->is_single) json_object_set_new(cell, "from", json_real((double)at->start_ns / 1e9));
         json_object_set_new_nocheck(at->column, key, cell);
     }
@@ -80,8 +82,8 @@ static void add_counts(const struct place *at, uint64_t requests, double unanswe
 
 static void add_block(json_t *column, const struct measured *m, const struct result_block *b) {
     const char *kind = b == &m->blocks[CALM_BLOCK] ? "calm" : b->is_surge ? "surge" : "fault";
-    struct place at = {column,  m,           kind,       b->title,
-                       b->name, b->start_ns, b->effects, m->has_single_faults && b->start_ns};
+    struct place at = {column, m, kind, b->title, b->name, b->start_ns, b->effects, m->has_single_faults && b->start_ns,
+                       b->line};
     if (!b->requests && !b->levels[m->level].outage_ms && isnan(b->failover_ms)) return;
     for (uint32_t k = 0; k < m->operations_count; k++) {
         add_percentile(&at, m->operations[k], 0, b->latencies[k].count, b->latencies[k].p50);
@@ -162,6 +164,7 @@ void column_add_run(json_t *column, const struct measured *m) {
     add_latencies(&whole, "");
     add_metric(&whole, MEASURE_OUTAGE, m->values[MEASURE_OUTAGE]);
     add_metric(&whole, MEASURE_SERVED, m->values[MEASURE_SERVED]);
+    add_metric(&whole, MEASURE_FAILOVER_MEDIAN, m->values[MEASURE_FAILOVER_MEDIAN]);
     add_metric(&whole, MEASURE_THROUGHPUT, m->values[MEASURE_THROUGHPUT]);
 }
 

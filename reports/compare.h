@@ -65,8 +65,8 @@ double *compare_values(const struct compare_row *row, const struct compared_targ
 /* Returns the z-score of a rank test: by how many standard deviations the values of `a` rank above those of `b`. */
 double rank_distance(const double *a, uint32_t a_count, const double *b, uint32_t b_count);
 
-/* A client that leaves a node as soon as the answer is late adds no more to an outage than the deadline allows. With less
- * than 0.1 s, it would give up on a node for one slow sync. */
+/* A client that leaves a node as soon as the answer is late adds no more to an outage than the deadline allows. With
+ * less than 0.1 s, it would give up on a node for one slow sync. */
 static inline uint64_t neutral_timeout_ns(struct threshold deadline) {
     return deadline.ns > 100 * NS_PER_MS ? deadline.ns : 100 * NS_PER_MS;
 }

@@ -88,14 +88,16 @@ function latency.operations_text(run)
   local columns = columns_named { "ok", "failed", "no answer", "open", "p50 ms", "p90 ms", "p99 ms", "max ms" }
   local notes = list.flat { run.notes, { run.closed_loop and text.CLOSED_LOOP_NOTE,
     run.worthless and ("The latencies are worthless: %s."):format(run.worthless) or false } }
-  return text.lines(list.slice(show.text({ { corner = "operation", columns = columns, blocks = { { rows = rows } } } }, notes), 2))
+  local t = { corner = "operation", columns = columns, blocks = { { rows = rows } } }
+  return text.lines(list.slice(show.text({ t }, notes), 2))
 end
 
 -- Returns a table with more percentiles of some groups. `names` may replace theirs.
 local function groups_table(groups, names)
   local rows = list.map(groups, function(group, i)
     return { label = names and names[i] or group.name,
-      cells = list.flat { percentile_cells(group, RANKS), { count_cell(group.answered), count_cell(group.not_answered) } } }
+      cells = list.flat { percentile_cells(group, RANKS),
+        { count_cell(group.answered), count_cell(group.not_answered) } } }
   end)
   return { corner = "latency, ms", columns = columns_named(list.flat { RANKS, { "answered", "not answered" } }),
     blocks = { { rows = rows } } }
@@ -107,7 +109,8 @@ local function beside_baseline(run)
   local groups, names = {}, {}
   for _, group in ipairs(run.groups) do
     local before = baseline_group(run, group)
-    groups, names = list.flat { groups, { group, before } }, list.flat { names, { group.name, before and "  baseline" } }
+    groups = list.flat { groups, { group, before } }
+    names = list.flat { names, { group.name, before and "  baseline" } }
   end
   return groups_table(groups, names)
 end
@@ -117,7 +120,8 @@ local function faults_table(run, group, most)
     return { label = ("%.1f s  %s%s"):format(fault.from, fault_title(fault), fault_caveat(run, fault)),
       cells = list.map(group.faults[i], function(part) return cell(part, "p99") end) }
   end)
-  return rows[1] and { corner = "p99 around each fault, ms", columns = columns_named(PHASES), blocks = { { rows = rows } },
+  return rows[1] and { corner = "p99 around each fault, ms", columns = columns_named(PHASES),
+    blocks = { { rows = rows } },
     notes = { #run.faults > #rows and "The CSV has the later faults." or nil } }
 end
 
@@ -131,7 +135,8 @@ local function result_of(run, is_brief)
     local at = block.from and ("%.1f s  "):format(block.from) or ""
     return { label = at .. layout.title(block), block = block, side = side, link = "#" .. run.run }
   end)
-  return layout.by_metric({ { lines = lines } }, { side }), { "Times are in ms. " .. layout.describe_deadline { run }, cut }
+  return layout.by_metric({ { lines = lines } }, { side }),
+    { "Times are in ms. " .. layout.describe_deadline { run }, cut }
 end
 
 -- What the table lacks.
@@ -274,7 +279,8 @@ local function add_verdict(p, runs)
     p.headline = limits.sentence(missed[1]):gsub("^t", "T")
     p.lead = list.map(missed, function(limit) return limit.check == missed[1].check and limits.diagnosis(limit) end)[1]
   end
-  p.lead = p.lead or runs[2] and "Each is a single run. harrow compare uses several seeds to tell a difference from noise."
+  p.lead = p.lead or runs[2]
+    and "Each is a single run. harrow compare uses several seeds to tell a difference from noise."
 end
 
 local function result_section(runs)

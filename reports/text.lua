@@ -12,7 +12,8 @@ text.CLOSED_LOOP_NOTE = "The load is a closed loop, so its latencies hide stalls
 -- Why a value may be in parentheses, the gravest first. Each has its key and its character in JSON, and a footnote. It
 -- may have `words` that a sentence says instead, and the name of the `remedy` that a comparison offers.
 local MARKS = {
-  { key = "overloaded", mark = "#", note = "The target fell behind the rate, so this is mostly the wait for a client." },
+  { key = "overloaded", mark = "#",
+    note = "The target fell behind the rate, so this is mostly the wait for a client." },
   { key = "too_few_clients", mark = "~", words = "with too few clients", remedy = "clients",
     note = "This depends on the number of clients: too few were free." },
   { key = "timeout", mark = "^", words = "set by the clients' timeout", remedy = "clients",
@@ -29,7 +30,8 @@ end
 
 -- Puts a mark or nil into words: returns "at least 1.00 s", or "1.00 s" and "(set by the clients' timeout)".
 function text.with_caveats(value, mark)
-  return (mark and mark.key == "at_least" and "at least " or "") .. value, mark and mark.words and "(" .. mark.words .. ")"
+  return (mark and mark.key == "at_least" and "at least " or "") .. value,
+    mark and mark.words and "(" .. mark.words .. ")"
 end
 
 -- At least three significant digits; "-" for nil and NaN.

@@ -209,6 +209,7 @@ struct fault_request {
     /* It keeps some nodes of the active fault `predecessor` stopped, which is about to end for the others. */
     bool takes_over;
     uint32_t predecessor;
+    uint32_t line; /* as in struct fault_record */
 };
 #define FAULT_COLOUR_DEFAULT "#888888"
 

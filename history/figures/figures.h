@@ -179,6 +179,7 @@ struct result_block {              /* some requests of a run; see `blocks` in pe
     struct service_in_faults levels[THRESHOLD_STEPS]; /* as in measured.levels */
     double throughput, failover_ms, recovery_ms;      /* the first two may be NAN */
     bool never_recovered, is_surge;
+    uint32_t line; /* of its first fault, as in struct fault_record */
     struct client_effects effects;
 };
 
@@ -462,8 +463,8 @@ struct periods { /* the first begins at 0, and each lasts until the next */
 /* Also names the blocks in `out`, and sets their recoveries. */
 struct periods periods_find(const struct measure_input *in, const struct due_operations *due,
                             struct normal_duration normal, struct measured *out);
-/* Returns the leader of each service when the fault began: the node elected last, unless it has stepped down or stopped.
- * Call it for the faults in their order, with one `seen` that starts as zero. */
+/* Returns the leader of each service when the fault began: the node elected last, unless it has stepped down or
+ * stopped. Call it for the faults in their order, with one `seen` that starts as zero. */
 struct leaders_seen {
     uint32_t samples, mask;
 };

@@ -22,6 +22,7 @@ struct disturbance { /* a fault or a surge */
     struct span when;
     char name[BLOCK_TITLE_BYTES], title[BLOCK_TITLE_BYTES]; /* as in struct result_block */
     bool is_instant, is_surge;
+    uint32_t line;
 };
 
 struct work {
@@ -103,7 +104,8 @@ static struct disturbance *list_disturbances(struct work *w, size_t *count) {
     w->out->has_single_faults = w->in->lists_faults && h->faults_count + w->in->surges_count <= SINGLE_FAULTS_MAX;
     for (const struct fault_record *f = h->faults; f && f < h->faults + h->faults_count; f++) {
         if (f->is_left_out) continue;
-        *end = (struct disturbance){measured_span_of_fault(f, w->in->main_ns), .is_instant = fault_is_instant(f)};
+        *end = (struct disturbance){measured_span_of_fault(f, w->in->main_ns), .is_instant = fault_is_instant(f),
+                                    .line = f->line};
         name_fault(w, f, leaders_before(h, f, &seen), end++);
     }
     for (uint32_t i = 0; i < w->in->surges_count; i++)
@@ -127,6 +129,7 @@ static int by_title(const void *left, const void *right) {
 /* Finds or adds the block of these simultaneous disturbances. The last block takes whatever does not fit. */
 static uint32_t block_of(const struct work *w, const struct disturbance **active, size_t count, uint64_t at_ns) {
     struct result_block b = {.start_ns = at_ns, .is_surge = count == 1 && active[0]->is_surge};
+    if (count == 1) b.line = active[0]->line;
     qsort(active, count, sizeof(const struct disturbance *), by_title);
     for (size_t i = 0; i < count && count <= NAMED_AT_ONCE_MAX; i++) {
         string_append(b.name, sizeof b.name, "%s%s", i ? " + " : "", active[i]->name);

@@ -79,7 +79,8 @@ local function around_charts(c, faults, number)
     end)
     local points = list.flat(list.pluck(series, "points"))
     return points[1] and {
-      name = ("compare_fault%d_%s"):format(number, metric), id = i == 1 and "fault" .. number, series = series, bands = true,
+      name = ("compare_fault%d_%s"):format(number, metric), id = i == 1 and "fault" .. number,
+      series = series, bands = true,
       fault = faults.key, title = { html.value(faults.key), i == 1 and ": answers per second" or ": mean latency" },
       shades = { { from = 0, to = usual, colour = "fail", opacity = 0.1 } },
       x = axis.of(list.pluck(points, "x"), { log = false, format = axis.seconds }),

@@ -98,7 +98,8 @@ end
 local function describe_leader(t)
   local regions = list.groups(list.pluck(t.runs, "leader_region"), tostring)
   local counts = list.map(regions, function(same) return ("%s (%s)"):format(same.key, text.plural(#same, "seed")) end)
-  return regions[1] and ("The leader of %s was in %s."):format(t.name, regions[2] and text.list(counts) or regions[1].key)
+  return regions[1]
+    and ("The leader of %s was in %s."):format(t.name, regions[2] and text.list(counts) or regions[1].key)
 end
 
 local function describe_slow_start(targets)
@@ -140,7 +141,8 @@ function method.describe(c)
   return list.present(list.flat {
     { shared[1] ~= nil and "Method: " .. table.concat(shared, ", ") .. "." },
     list.map(SETTINGS, function(s) return s.is_of_rows and difference(c.targets, s.name) end),
-    { has_faults and count_unequal_seeds(c, has_same_faults) == 0 and "All targets get the same faults at the same times." },
+    { has_faults and count_unequal_seeds(c, has_same_faults) == 0
+      and "All targets get the same faults at the same times." },
     { has_faults and "The leader is " .. leader .. "." },
     { "The metrics leave out the start of each run." },
   })

@@ -47,6 +47,14 @@ function compare.runs_section(comparisons)
   }
 end
 
+function compare.scenario_section(result_of_command)
+  local lines = {}
+  for line in (result_of_command.source or ""):gsub("\r\n", "\n"):gmatch "([^\n]*)\n?" do
+    table.insert(lines, { html.span { id = "line" .. #lines + 1, line }, "\n" })
+  end
+  return page.folded { id = "scenario", title = "The scenario", note = result_of_command.scenario, html.pre(lines) }
+end
+
 -- Like page.render, but adds the seeds and the verdict of the comparisons, and lists their runs that are not valid.
 function compare.render(comparisons, p)
   local failed, slow, _, left = figure.failed_runs(comparisons)
@@ -61,7 +69,9 @@ function compare.render(comparisons, p)
   elseif slow[1] and not comparisons[1].parameters then
     p.verdict, p.badge = "invalid", "limit missed"
   end
-  if slow[1] then table.insert(p, 2, page.folded { id = "slow", title = "The runs that did not meet a limit", runs_table(slow) }) end
+  if slow[1] then
+    table.insert(p, 2, page.folded { id = "slow", title = "The runs that did not meet a limit", runs_table(slow) })
+  end
   return page.render(p)
 end
 
@@ -186,6 +196,7 @@ function compare.write(c)
       id = "figures", title = "All metrics", note = "of whole runs", show.html { terminal.whole_runs(c.targets) },
     },
     compare.runs_section { c },
+    compare.scenario_section(c),
     method_section(c),
   }), gnuplot.save_charts(c.folder, saved)
 end

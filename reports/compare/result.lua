@@ -43,7 +43,8 @@ function result.legend(comparisons, tables, winner)
   local c = comparisons[1]
   local cells = list.flat(list.pluck(list.flat(list.pluck(list.flat(list.pluck(tables, "blocks")), "rows")), "cells"))
   local marking = list.pluck(cells, "is_best")[1] and winner .. " marks a clear winner."
-    or c.seeds_count < figure.RUNS_MIN and ("It takes %d seeds to tell a difference from noise."):format(figure.RUNS_MIN)
+    or c.seeds_count < figure.RUNS_MIN
+      and ("It takes %d seeds to tell a difference from noise."):format(figure.RUNS_MIN)
     or c.targets[2] and figure.conditions(c).ranks and "No row has a clear winner."
   return table.concat(list.present {
     c.seeds_count > 1 and ("Medians of %d seeds."):format(c.seeds_count) or "One seed.", marking,

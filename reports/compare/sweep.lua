@@ -99,7 +99,8 @@ function sweep.sides(s, panel)
   for _, point in ipairs(panel) do
     local rivals = is_alone and all or {}
     for _, t in ipairs(result.sides(point)) do
-      local side = setmetatable({ target = t.name, point = point, has_swept_load = s.curves[1] ~= nil }, { __index = t })
+      local side = setmetatable({ target = t.name, point = point, has_swept_load = s.curves[1] ~= nil },
+        { __index = t })
       side.of = (is_alone and "" or t.of .. " ") .. "with " .. point.values[1]
       side.rivals, rivals[#rivals + 1] = rivals, side
       side[is_alone and "name" or "over"] = point.values[1]
@@ -110,7 +111,9 @@ function sweep.sides(s, panel)
 end
 
 local function is_knee(s, side)
-  return list.find(s.curves, function(c) return c.has_knee and c.target == side.target and s.points[c.point + 1] == side.point end)
+  return list.find(s.curves, function(c)
+    return c.has_knee and c.target == side.target and s.points[c.point + 1] == side.point
+  end)
 end
 
 -- Returns the tables of one target: that of its limits, and that of the other blocks. Each value is a line.
@@ -137,7 +140,8 @@ function sweep.result(s, winner, is_brief)
     if is_brief then blocks, cut = layout.for_screen(blocks, sides) end
     has_lines = s.curves[1] or #sides > COLUMNS_MAX and math.type(panel[1].parameters[s.sweep[1]])
     for _, own in ipairs(has_lines and list.groups(sides, function(side) return side.target end) or { sides }) do
-      local made = has_lines and tables_by_value(s, blocks, own) or { result.annotate(layout.by_side(blocks, own), panel[1]) }
+      local made = has_lines and tables_by_value(s, blocks, own)
+        or { result.annotate(layout.by_side(blocks, own), panel[1]) }
       if made[1] then
         made[1].corner, made[1].notes = s.sweep[1], method.caveats(panel[1])
         made[1].title = own.key and table.concat({ own.key, where }, " ") or where
@@ -145,7 +149,8 @@ function sweep.result(s, winner, is_brief)
       tables = list.flat { tables, made }
     end
   end
-  return tables, list.flat { sweep.knees(s), list.present { s.curves[1] and "Finer steps can move the knee and the peak.",
+  return tables, list.flat { sweep.knees(s), list.present {
+    s.curves[1] and "Finer steps can move the knee and the peak.",
     (has_lines and "Times are in ms. " or "") .. result.legend(s.points, tables, winner), cut, advise_clients(s) } }
 end
 

@@ -133,7 +133,8 @@ function sweep_page.write(s)
     command = s.again,
     page.section { id = "glance", show.html(tables, legend), page.notes(list.pluck(s.notes, "line")) },
     is_numeric and page.section {
-      id = "main", title = "Curves", chart.grid(loads, "cards fitted"), chart.grid(table_charts(s, tables), "cards small"),
+      id = "main", title = "Curves", chart.grid(loads, "cards fitted"),
+      chart.grid(table_charts(s, tables), "cards small"),
       page.notes { explain_marks(s) },
     },
     page.folded {
@@ -141,6 +142,7 @@ function sweep_page.write(s)
       show.html(sweep.whole_runs(s)),
     },
     compare.runs_section(s.points),
+    compare.scenario_section(s),
     page.folded {
       id = "method", title = "How this was measured", html.p(s.points[1].doc), html.p(s.method),
       html.p("This page's directory has all metrics in compare.csv and compare.json, and each chart as sweep_*.svg "

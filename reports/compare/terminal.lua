@@ -52,14 +52,16 @@ function terminal.whole(c)
   list.map(r.tables, add_ranges)
   table.insert(r.legend, c.seeds_count > 1 and "The range of each target's runs follows the medians.")
   return text.lines(list.flat { { result.verdicts { c } .. "." }, list.map(method.describe(c), text.wrap),
-    show.text(r.tables, r.legend), breakdown.parts_text(c.targets), { "" }, remedy_lines(r), opening_lines(c, c.targets) })
+    show.text(r.tables, r.legend), breakdown.parts_text(c.targets), { "" }, remedy_lines(r),
+    opening_lines(c, c.targets) })
 end
 
 function terminal.brief(c)
   local r, failed, slow = result.of(c, "<", true), figure.failed_runs { c }
   local shown = c.simulated_time and { c.targets[1] } or c.targets
   local commands = list.flat { remedy_lines(r), (failed[1] or slow[1]) and {} or opening_lines(c, shown) }
-  return text.lines(list.flat { { result.verdicts { c } .. "." }, show.text(r.tables, r.legend), { commands[1] ~= nil and "" }, commands })
+  return text.lines(list.flat { { result.verdicts { c } .. "." }, show.text(r.tables, r.legend),
+    { commands[1] ~= nil and "" }, commands })
 end
 
 -- Returns the notes and the runs that are not valid, of a comparison, a sweep or the tradeoffs. `choose` picks the
@@ -69,8 +71,8 @@ local function problems_text(root, choose, fit)
   local failed, slow, count = figure.failed_runs(comparisons)
   local lines = list.map(root.notes, function(note) return text.wrap("note     " .. note.line) end)
   if slow[1] then
-    table.insert(lines, ("\nThe first run that did not meet a limit%s:\n  %s"):format(root.points and ", which a sweep allows" or "",
-      slow[1].replay))
+    local excuse = root.points and ", which a sweep allows" or ""
+    table.insert(lines, ("\nThe first run that did not meet a limit%s:\n  %s"):format(excuse, slow[1].replay))
   end
   if failed[1] then table.insert(lines, UNFAIR:format(#failed, count)) end
 

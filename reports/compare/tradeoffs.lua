@@ -47,7 +47,8 @@ end
 -- The settings for sequential reads are measured, but have no column.
 local function describe_others(e)
   local others = figure.measured(list.slice(e.c.targets, #e.sides + 1), e.metric)
-  return others[1] and ("With reads that are sequential, and not linearizable: %s."):format(figure.standings(others, e.row))
+  return others[1]
+    and ("With reads that are sequential, and not linearizable: %s."):format(figure.standings(others, e.row))
 end
 
 local function block_of(study, q)
@@ -112,7 +113,8 @@ function tradeoffs.write(study)
     about = { text.plural(study.protocols, "protocol"), "sim world" },
     headline = "The tradeoffs of " .. figure.names(list.slice(study.comparisons[1].targets, 1, study.protocols)),
     command = study.again,
-    page.section { id = "glance", show.html(table_of(study, "Bold type")), page.notes(list.pluck(study.notes, "line")) },
+    page.section { id = "glance", show.html(table_of(study, "Bold type")),
+      page.notes(list.pluck(study.notes, "line")) },
     list.map(study.questions, question_section),
     page.folded {
       id = "limits", title = "What these metrics do not say",

@@ -61,12 +61,16 @@ function service.outages_table(run)
   local rows = list.map(list.sorted(longest, function(p) return p.key end), function(p)
     local worst = list.sorted(p, function(o) return -o.ms end)[1]
     return { label = ("%.3f s"):format(p[1].from), remark = p[2] and "slow: answers came in bursts",
-      cells = list.map({ length_ms(p), worst.ms, worst.resolution_ms }, function(ms) return { text = text.figure(ms) } end) }
+      cells = list.map({ length_ms(p), worst.ms, worst.resolution_ms }, function(ms)
+        return { text = text.figure(ms) }
+      end) }
   end)
   return rows[1] and {
     corner = "start", blocks = { { rows = rows } },
-    title = "Outages and slow periods" .. (#rows < #periods and (": the %d longest of %d"):format(#rows, #periods) or ""),
-    columns = { { over = "length,", name = "ms" }, { over = "longest", name = "wait, ms" }, { over = "its", name = "resolution" } },
+    title = "Outages and slow periods"
+      .. (#rows < #periods and (": the %d longest of %d"):format(#rows, #periods) or ""),
+    columns = { { over = "length,", name = "ms" }, { over = "longest", name = "wait, ms" },
+      { over = "its", name = "resolution" } },
   }
 end
 

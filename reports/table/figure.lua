@@ -2,7 +2,7 @@
 --
 -- A row says which figure is meant. It is a cell of any column, or has a metric of the whole run and may have an
 -- operation, a region or a kind of fault. A target is worse than another at a figure if the difference is large enough
--- to matter, significant, and greater than the spread of the runs. doubt.lua decides which figures may be ranked at all.
+-- to matter, significant, and greater than the spread of the runs. doubt.lua decides which figures may be ranked.
 local native = require "native"
 local list = require "reports.list"
 local text = require "reports.text"
@@ -53,7 +53,9 @@ end
 function figure.of(target, row)
   if not target.by_key then
     target.by_key = {}
-    for _, f in ipairs(list.flat { target.figures, target.table }) do target.by_key[figure.key(f)] = f.runs > 0 and f end
+    for _, f in ipairs(list.flat { target.figures, target.table }) do
+      target.by_key[figure.key(f)] = f.runs > 0 and f
+    end
   end
   if type(row) == "string" then row = { metric = row } end
   return target.by_key[figure.key(row)]

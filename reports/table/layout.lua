@@ -22,13 +22,14 @@ local LIMITED = { -- what a check limits, unless its name says so
 }
 local ALWAYS_IN_A_RUN = { "longest_outage", "served_in_time" }
 local OWED_TIME = "This check counts only the part of an outage in which the cluster had to serve."
+local UNANSWERED = "Not answered: a request failed, timed out, or still waited for a client when the run ended."
 local RECOVERY = "Recovery is the time from the end of the fault until requests are fast again."
 
 local layout = {}
 
 local function is_fault(block) return KIND_ORDER[block.kind] == KIND_ORDER.fault end
 
-local function words(...) return table.concat(list.filter(list.present { ... }, function(w) return w ~= "" end), " ") end
+local function words(...) return table.concat(list.without(list.present { ... }, { "" }), " ") end
 
 -- Returns the deadline of some sides, or nil if they differ in it.
 local function deadline_of(sides)
@@ -76,7 +77,7 @@ function layout.blocks(sides)
   local blocks = list.map(groups, function(cells)
     local rows = list.pluck(list.groups(cells, function(cell) return cell.id end), 1)
     return { kind = rows[1].kind, block = rows[1].block, name = rows[1].name, from = rows[1].from,
-      start = list.spread(list.pluck(cells, "start")),
+      start = list.spread(list.pluck(cells, "start")), line = list.pluck(cells, "line")[1],
       rows = list.sorted(rows, function(row) return METRICS[row.metric][1] end) }
   end)
   return list.sorted(list.sorted(blocks, function(b) return b.start end), function(b) return KIND_ORDER[b.kind] end)
@@ -145,7 +146,7 @@ local function cell_of(side, row)
   local own = doubt.of_value(side.conditions, side, row)
   return {
     text = figure.number(f.median, f), value = f.median, colour = side.colour, notes = { own and own.note },
-    is_doubted = own ~= nil, is_bad = (f.missed or 0) > 0,
+    is_doubted = own ~= nil, is_bad = (f.missed or 0) > 0, limit = f.limit,
     is_best = ranking and ranking.worse[1] and list.has(ranking.best, side),
     range = f.min ~= f.max and figure.number(f.min, f) .. ".." .. figure.number(f.max, f),
   }
@@ -153,6 +154,7 @@ end
 
 local function add_bars(cells)
   local _, _, most = list.spread(list.pluck(cells, "value"))
+  most = math.max(most or 0, table.unpack(list.pluck(cells, "limit"))) -- so a bar shows the margin
   for _, cell in ipairs(cells) do cell.share = cell.value and (most > 0 and cell.value / most or 0) end
   return cells
 end
@@ -198,6 +200,7 @@ local function row_notes(row, sides)
   return list.present(list.flat { doubts, {
     row.metric == "failover_median" and describe_rare(row, sides, "a failover") or false,
     (row.metric == "recovery" or row.metric == "surge_recovery") and RECOVERY,
+    row.metric == "unanswered" and UNANSWERED,
     LIMITED[row.check] == "outage" and OWED_TIME,
   } })
 end
@@ -216,7 +219,7 @@ end
 -- Returns a table with a column for each side. Its blocks and rows have their `source`.
 function layout.by_side(blocks, sides)
   local t = { columns = layout.columns(sides), blocks = list.map(blocks, function(block)
-    return { title = layout.title(block), source = block, notes = block_notes(block, sides),
+    return { title = layout.title(block), source = block, line = block.line, notes = block_notes(block, sides),
       rows = list.map(block.rows, function(row) return layout.row(row, sides) end) }
   end) }
   if not deadline_of(sides) then
@@ -237,8 +240,9 @@ function layout.by_metric(groups, sides)
   local columns = list.map(metrics, function(row)
     local over, name = name_of(row, deadline_of(sides))
     add_bars(list.map(lines, function(line)
-      local own = setmetatable({ id = row.id, metric = row.metric, unit = row.unit, more_is_better = row.more_is_better },
-        { __index = line.block })
+      local b = line.block
+      local own = setmetatable({ kind = b.kind, block = b.block, name = b.name, from = b.from or false },
+        { __index = row })
       local cell = cell_of(line.side, own)
       if cell.value and row.unit == "%" then cell.text = cell.text .. " %" end
       line.cells = list.flat { line.cells or {}, { cell } }
@@ -246,7 +250,8 @@ function layout.by_metric(groups, sides)
       line.remark = line.remark or row.metric == "limit" and describe_misses(own, { line.side }) or nil
       return cell
     end))
-    return { over = row.unit == "ops/s" and over == "" and name or over, name = row.unit == "ops/s" and over == "" and row.unit or name }
+    if row.unit == "ops/s" and over == "" then return { over = name, name = row.unit } end
+    return { over = over, name = name }
   end)
   return { columns = columns, blocks = list.map(groups, function(g) return { title = g.title, rows = g.lines } end) }
 end
@@ -256,7 +261,8 @@ function layout.describe_deadline(results)
   local least, _, most = list.spread(list.pluck(results, "late_after_ms"))
   local sources = list.pluck(results, "late_after_source")
   local source = list.has(sources, "guessed") and "a guess; set late_after"
-    or list.has(sources, "limit") and "the scenario's limit" or not list.has(sources, "set") and "--set late_after changes it"
+    or list.has(sources, "limit") and "the scenario's limit"
+    or not list.has(sources, "set") and "--set late_after changes it"
   return (most or 0) > 0 and ("Deadline: %s%s. Only a longer wait is an outage."):format(
     text.milliseconds(least) .. (most > least and " to " .. text.milliseconds(most) or ""),
     source and " (" .. source .. ")" or "")

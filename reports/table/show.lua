@@ -2,7 +2,7 @@
 --
 -- A table has `columns` and `blocks`, and may have a `title`, a `corner` above its labels, and `notes`.
 --   a column  has a name, and may have a word `over` it and the number of a `colour`
---   a block   has rows, and may have a title, a `link`, and `notes`
+--   a block   has rows, and may have a title, a `link`, the `line` of the scenario, and `notes`
 --   a row     has a label and its `cells`, and may have a `remark`, a `link`, and `notes`
 --   a cell    has a text, and may have a `share` for its bar, a `range`, `notes`, `is_best`, `is_doubted` and `is_bad`
 -- Notes are sentences. Each becomes one footnote, however often it occurs.
@@ -10,6 +10,7 @@ local native = require "native"
 local chart = require "reports.chart"
 local html = require "reports.html"
 local list = require "reports.list"
+local page = require "reports.page"
 local text = require "reports.text"
 
 local LABEL_COLUMNS_MAX = 44 -- a longer label gets a line of its own
@@ -142,24 +143,29 @@ end
 
 local function table_html(t)
   local heads = list.map(t.columns, function(column)
-    return html.th { class = "r", column.over and { html.value(column.over), " ", html.br {} }, html.value(column.name) }
+    return html.th { class = "r", column.over and { html.value(column.over), " ", html.br {} },
+      html.value(column.name) }
   end)
   local bodies = list.map(t.blocks, function(block)
     return html.tbody {
-      block.title and html.tr(html.th { class = "block", colspan = #heads + 1, named(block, block.title) }),
+      block.title and html.tr(html.th { class = "block", colspan = #heads + 1, named(block, block.title),
+        block.line and html.small { " ", html.a { href = "#line" .. block.line, "line ", block.line } } }),
       list.map(block.rows, function(row)
-        local label = html.td { class = "k", named(row, row.label), row.remark and html.small { html.br {}, row.remark } }
+        local label = html.td { class = "k", named(row, row.label),
+          row.remark and html.small { html.br {}, row.remark } }
         return { html.tr { label, list.map(row.cells, function(c, i) return cell_html(c, t.columns[i]) end) }, "\n" }
       end),
     }
   end)
   local head = html.thead(html.tr { html.th(named(t, t.corner or "")), heads })
-  return { t.title and html.h3(html.value(t.title)), html.div { class = "wide matrix", html.table { head, bodies } } }
+  local class = t.columns[4] and "wide matrix" or "wide matrix narrow"
+  return { t.title and html.h3(html.value(t.title)), html.div { class = class, html.table { head, bodies } } }
 end
 
 function show.html(tables, legend)
   local notes = list.flat { list.present(legend or {}), number_notes(tables) }
-  return { list.map(tables, table_html), list.map(notes, function(note) return html.p { class = "note", note } end) }
+  return html.div { class = "result", html.div(list.map(tables, table_html)),
+    notes[1] and html.div { class = "footnotes", page.notes(notes) } }
 end
 
 return show

@@ -74,6 +74,7 @@ static uint32_t add_to_history(struct injector *in, const struct fault_request *
     ARRAY_ROOM(c->scopes, record, in->scopes_capacity);
     ARRAY_ROOM(in->skipped, record, in->skipped_capacity);
     in->skipped[record] = false;
+    c->history->faults[record].line = r->line;
     c->scopes[record] = has_scope ? fault_scope_of(&r->spec) : (struct fault_scope){0};
     c->scopes[record].continues = r->continues;
     if (has_scope && c->history->keeps_tries) describe_fault(&c->history->faults[record], &r->spec, &c->scopes[record]);

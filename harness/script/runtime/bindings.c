@@ -450,6 +450,9 @@ static int core_begin_fault(lua_State *L) {
     uint32_t fault;
     uint32_t needs = fault_needs(&r.spec);
     needs_ask(L, needs);
+    struct script_place at =
+        s->cluster->history && s->cluster->history->keeps_tries ? script_error_place(s, L) : (struct script_place){0};
+    if (at.line && strcmp(at.file, s->name) == 0) r.line = (uint32_t)at.line;
     r.continues = r.takes_over || nemesis_log_part(s, &r.spec);
     if (s->cluster->begin(s->cluster, r, &fault, &e)) {
         s->nemeses.refused = needs;

@@ -11,7 +11,7 @@
  *
  * For the modules in reports/compare/, these objects of the JSON have an unprinted part:
  *   a figure      label, more_is_better, values (of the runs), and the confidence interval of its median: low, high
- *   a table cell  the same but the label; id, name and start (see reports/column.c)
+ *   a table cell  the same but the label; id, name, start and line (see reports/column.c)
  *   a run         only_speed, has_roles, late_after_ms, remark, third_party, schedule_hash, and with details its rates
  *                 (ops/s in each bin), bin_seconds, and around (for each name of a fault: triples of the time since its
  *                 start, ops/s and the mean latency)

@@ -76,7 +76,8 @@ static const struct question questions[] = {
      .evidence = {
          {"writes at full load", "throughput", "saturation", {FULL_LOAD}, RANKED},
          {"writes to one key at full load", "throughput", "saturation", {FULL_LOAD, {"conflict", "1"}}, RANKED},
-         {"busiest node: messages with peers and clients, per write", "busiest_node_messages", "saturation", {FULL_LOAD}, RANKED}}},
+         {"busiest node: messages with peers and clients, per write", "busiest_node_messages", "saturation",
+          {FULL_LOAD}, RANKED}}},
     {"Scaling of reads", "Do more nodes serve more reads?",
      "The same clients, but 95 % of their operations are linearizable reads, without leases. Only a protocol "
      "that answers reads on every node can gain. That depends on the implementation, so the protocols are not ranked.",
@@ -125,7 +126,8 @@ static const struct question questions[] = {
      {{has_leases, "a read could use a lease, and would then need no message"}, SEVEN_NODES},
      .evidence = {
          {"messages between nodes, per write", "messages_per_op", "saturation", {ONE_CLIENT}, RANKED},
-         {"messages between nodes, per read", "messages_per_op", "saturation", {ONE_CLIENT, {"read_share", "1"}}, RANKED},
+         {"messages between nodes, per read", "messages_per_op", "saturation", {ONE_CLIENT, {"read_share", "1"}},
+          RANKED},
          {"messages between nodes, per write at full load", "messages_per_op", "saturation", {FULL_LOAD}}}},
 };
 /* clang-format on */
