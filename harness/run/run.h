@@ -76,8 +76,9 @@ struct run_options {
     struct known_steps steps;       /* likewise */
     uint64_t time_ns;               /* the length of the main phase; 0: use the scenario's time */
     uint64_t warmup_ns;             /* the world's counters start at this time */
-    bool measured;           /* keep the tries; if warmup_ns is 0, the warm-up is the start (see history_start_ns) */
-    bool keeps_tries;        /* also in a run that is neither measured nor stored */
+    bool measured;        /* keep the tries; if warmup_ns is 0, the warm-up is the start (see history_start_ns) */
+    uint64_t deadline_ns; /* with `measured`: unless it is 0, it replaces the latency limit as the default deadline */
+    bool keeps_tries;     /* also in a run that is neither measured nor stored */
     bool tolerates_slowness; /* the caller reads run_result.only_speed, so a missed limit on speed stops no check */
     bool ends_by_itself;     /* the workload ends long before the time is over, so the time predicts nothing */
     const struct script_set *sets;

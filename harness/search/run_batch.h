@@ -134,6 +134,8 @@ void shard_close(struct shard *s); /* frees the members, except `merged` */
 /* These convert the figures of a run to and from a `detail`. The second returns false if the detail is damaged. */
 json_t *measured_to_json(const struct measured *m);
 bool measured_from_json(const json_t *detail, struct measured *m);
+json_t *limit_to_json(const struct measured_limit *l);
+struct measured_limit limit_from_json(const json_t *object);
 
 /* For the pool. */
 typedef bool shard_listener(void *ctx, const struct pool_report *r); /* returns false to ignore a damaged report */

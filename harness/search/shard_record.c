@@ -209,6 +209,16 @@ bool measured_from_json(const json_t *detail, struct measured *m) {
     return sound;
 }
 
+json_t *limit_to_json(const struct measured_limit *l) {
+    return fields_to_json(limit_fields, l, NULL);
+}
+
+struct measured_limit limit_from_json(const json_t *object) {
+    struct measured_limit l = {0};
+    fields_from_json(limit_fields, object, &l, NULL, NULL);
+    return l;
+}
+
 static void add_file(void *used, const char *name) {
     if (*name == '/')
         programs_add_path(used, name);

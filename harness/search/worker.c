@@ -239,7 +239,7 @@ static double quorum_round_trip_ms(const struct regions *all, uint32_t from, uin
     return (double)majority_ns / 1e6;
 }
 
-static void get_figures(const struct run_result *r, const struct history *h, bool warmup_is_start,
+static void get_figures(const struct run_result *r, const struct history *h, const struct run_options *o,
                         struct measured *out) {
     const char *names[REGIONS_MAX];
     bool pinned = r->world.clients_pinned || r->world.clients_stay_on_side;
@@ -252,7 +252,7 @@ static void get_figures(const struct run_result *r, const struct history *h, boo
 
     measure_run(&(struct measure_input){.history = h,
                                         .warmup_ns = r->warmup_ns,
-                                        .warmup_is_start = warmup_is_start,
+                                        .warmup_is_start = !o->warmup_ns,
                                         .busiest_ns = r->busiest.busy_ns,
                                         .busiest_messages = r->busiest.messages,
                                         .busiest_disk_ns = r->busiest.disk_ns,
@@ -266,7 +266,7 @@ static void get_figures(const struct run_result *r, const struct history *h, boo
                                         .region_names = names,
                                         .regions_count = r->regions.count,
                                         .late_after_ns = r->world.late_after_ns,
-                                        .limit_ns = r->latency_limit_ns,
+                                        .limit_ns = o->deadline_ns ? o->deadline_ns : r->latency_limit_ns,
                                         .spares = r->world.spares,
                                         .surges = surges,
                                         .surges_count = r->surges.count,
@@ -360,7 +360,7 @@ void worker_measure(const char *rundb_path, const struct run_options *options, c
     o.measured = true;
     const struct history *h = worker_run(rundb_path, &o, o.seed, interrupted, out, &result);
     if (!h) return;
-    get_figures(&result, h, !o.warmup_ns, m);
+    get_figures(&result, h, &o, m);
     get_settings(&result, target_of(result.world.target), world_is_real_time(o.world), m);
     if (!target_of(result.world.target)->several_leaders) get_leader_region(&result.regions, h, m);
     m->schedule_hash = hash_schedule(h, result.main_ns);
