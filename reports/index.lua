@@ -5,9 +5,12 @@
 local html = require "reports.html"
 local list = require "reports.list"
 local page = require "reports.page"
+local baseline = require "reports.table.baseline"
+local margins = require "reports.table.margins"
 local text = require "reports.text"
 
 local TREND_POINTS_MAX = 100
+local SENTENCE_BYTES_MAX = 1000
 local TIME_BYTES = #"2026-01-31T12:00:00Z"
 local TRENDS = { { "latency_p50", "latency p50, ms" }, { "latency_p99", "latency p99, ms" },
   { "availability", "availability, %" } }
@@ -33,13 +36,24 @@ local function report_link(folder, run, label)
   return run and run ~= "" and link(folder, run .. "/report.html", label)
 end
 
+-- Messages put names between backticks.
+local function sentence(line)
+  if #line > SENTENCE_BYTES_MAX then return html.clip(line, SENTENCE_BYTES_MAX) end
+  local parts = {}
+  for plain, name in line:gmatch "([^`]*)`([^`]*)`" do table.insert(parts, { plain, html.code(name) }) end
+  return { parts, (line:gsub("[^`]*`[^`]*`", "")) }
+end
+
 local function results_table(folder, rows)
   return page.table(COLUMNS, list.map(rows, function(row)
     local shrunk = report_link(folder, row.shrunk, "shrunk")
     local why = {}
     for line in ((row.kind == "test" or not is_valid(row)) and row.why or ""):gmatch "[^\n]+" do
       local command = line:match "^  (.*)" -- commands and paths are indented
-      table.insert(why, { html.br {}, html.small(command and html.code(command) or html.value(line)) })
+      table.insert(why, { html.br {}, html.small(command and html.code(command) or sentence(line)) })
+    end
+    if row.changes and row.changes.verdict ~= "valid" then
+      table.insert(why, 1, { html.br {}, html.small(baseline.title(row.changes) or baseline.headline(row.changes)) })
     end
     local name = text.scenario(row.file, not row.kind)
     return {
@@ -106,6 +120,13 @@ local function headline_of(job)
   return verdict, ("%s: %d failed, %d unknown, %d valid"):format(subject, failed, unknown - failed, #job - unknown)
 end
 
+local function changes_section(row)
+  local c = row.changes
+  return c and (c.rows[1] or c.verdict ~= "valid") and page.section {
+    title = baseline.headline(c), baseline.html(c), c.command and page.command("A typical run", c.command),
+  }
+end
+
 local function folded_results(folder, title, rows)
   return rows[1]
     and page.folded { class = "stacked", title = title, note = #rows, page.filter(), results_table(folder, rows) }
@@ -124,9 +145,13 @@ function index.write(store)
   p.verdict, p.headline = headline_of(job)
   p.lead = job[1].kind == "hunt" and link(store.folder, "hunt.html", "Its causes and its coverage")
   p[1] = page.section { id = "latest", class = "stacked", results_table(store.folder, job) }
-  p[2] = trends(rows)
-  p[3] = folded_results(store.folder, "Other failures", list.filter(others, has_failed))
-  p[4] = folded_results(store.folder, "Other results", rest)
+  local limited, regression = list.pluck(job, "margins"), job[1].changes and baseline.title(job[1].changes)
+  if regression and not job[2] then p.headline, p.lead = regression, baseline.headline(job[1].changes) .. "." end
+  p[2] = list.map(job, changes_section)
+  p[3] = limited[1] and page.section { id = "limits", title = "Limits", margins.html(limited) }
+  p[4] = trends(rows)
+  p[5] = folded_results(store.folder, "Other failures", list.filter(others, has_failed))
+  p[6] = folded_results(store.folder, "Other results", rest)
   return page.render(p)
 end
 

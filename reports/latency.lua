@@ -12,6 +12,7 @@ local service = require "reports.latency.service"
 local slowest = require "reports.latency.slowest"
 local list = require "reports.list"
 local page = require "reports.page"
+local baseline = require "reports.table.baseline"
 local layout = require "reports.table.layout"
 local show = require "reports.table.show"
 local text = require "reports.text"
@@ -54,6 +55,8 @@ end
 local function fault_title(fault)
   return fault.title .. (fault.leader and (" (%s was the leader)"):format(fault.leader) or "")
 end
+
+local function changes_of(run) return run.baseline and run.baseline.changes end
 
 local function baseline_group(run, group)
   return list.find((run.baseline or {}).groups, function(other) return other.name == group.name end)
@@ -161,6 +164,7 @@ local function summary_text(run, verbose)
   end
   return text.lines(list.flat {
     { text.wrap(("%s: %s"):format(title_of(run), run.verdict)) }, limits.lines(run),
+    { changes_of(run) ~= nil and baseline.verdict_line(changes_of(run)) or false },
     { run.baseline and run.baseline.title and "baseline: " .. run.baseline.title }, show.text(tables, notes),
   })
 end
@@ -219,11 +223,9 @@ local function settings_of(run)
 end
 
 local function baseline_section(run)
-  local changes = {}
-  for line in (run.baseline.comparison or ""):gmatch "[^\n]+" do table.insert(changes, html.p(line)) end
   return page.section {
-    title = "Against the baseline", note = run.baseline.title, show.html { beside_baseline(run) },
-    changes[1] and { html.h3 "What the suite found in the medians of all seeds", changes },
+    title = "Against the baseline", changes_of(run) and baseline.html(changes_of(run)),
+    html.h3 { "This run, and the baseline: ", run.baseline.title }, show.html { beside_baseline(run) },
   }
 end
 
@@ -275,7 +277,11 @@ local function add_verdict(p, runs)
   elseif failed then
     p.verdict, p.badge = failed.verdict, failed.verdict == "invalid" and "a check failed" or "verdict unknown"
   end
-  if missed[1] and not spoilt[1] then
+  local changes = not runs[2] and changes_of(runs[1])
+  if changes and changes.verdict == "invalid" then
+    p.verdict, p.badge, p.headline = "invalid", "regression", baseline.title(changes)
+    p.lead = ("%s. %s"):format(baseline.headline(changes), p.lead or "This is a typical run of the suite.")
+  elseif missed[1] and not spoilt[1] then
     p.headline = limits.sentence(missed[1]):gsub("^t", "T")
     p.lead = list.map(missed, function(limit) return limit.check == missed[1].check and limits.diagnosis(limit) end)[1]
   end
@@ -303,6 +309,7 @@ function latency.write(report)
     about = { runs[2] and text.plural(#runs, "run") or title_of(runs[1]) },
     facts = not runs[2] and settings_of(runs[1]),
     command = not runs[2] and runs[1].replay,
+    list.map(runs, function(run) return run.baseline and baseline_section(run) end),
     limits.section(runs),
     result_section(runs),
     runs[2] and page.section {
@@ -311,7 +318,6 @@ function latency.write(report)
         return run.name .. run.settings
       end)),
     },
-    list.map(runs, function(run) return run.baseline and baseline_section(run) end),
     list.map(runs, function(run, number) return run_section(report, run, number, saved) end),
     page.notes { { "Latency counts from the time at which an operation was due. All metrics are in ",
       html.a { href = "latency.csv", "latency.csv" }, ". This page is from ", html.code(report.command), "." } },

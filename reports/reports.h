@@ -79,7 +79,8 @@ enum case_result { CASE_PASSED, CASE_FAILED, CASE_ERROR, CASE_SKIPPED, CASE_RESU
 json_t *test_case_json(const char *file, const char *name, double seconds, enum case_result result, const char *detail);
 /* `notes` is the key of that name in the result of a hunt or a suite, or NULL. */
 int report_junit(const char *path, const json_t *cases, const json_t *notes, struct error *e);
-int report_summary(const char *path, const json_t *cases, const json_t *notes, struct error *e); /* appends */
+/* Appends to the file. `margins` is the table of a suite's limits, or NULL. */
+int report_summary(const char *path, const json_t *cases, const json_t *notes, const char *margins, struct error *e);
 void report_annotations(FILE *out, const json_t *cases, const json_t *notes);
 const char *note_line(const json_t *note); /* its text, with the number of its runs */
 

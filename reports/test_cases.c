@@ -119,7 +119,7 @@ static void summarize_cases(FILE *out, const json_t *cases, enum case_result r) 
     if (count > SHOWN_MAX) fprintf(out, "And %zu more: %s.\n\n", count - SHOWN_MAX, words[r]);
 }
 
-int report_summary(const char *path, const json_t *cases, const json_t *notes, struct error *e) {
+int report_summary(const char *path, const json_t *cases, const json_t *notes, const char *margins, struct error *e) {
     FILE *out = fopen(path, "a");
     if (!out) return error_set(e, "cannot write %s: %s", path, strerror(errno));
     fprintf(out, "### harrow %s", HARROW_VERSION);
@@ -128,6 +128,7 @@ int report_summary(const char *path, const json_t *cases, const json_t *notes, s
     fputs("\n\n", out);
     for (enum case_result r = CASE_FAILED; r < CASE_RESULTS; r++) summarize_cases(out, cases, r);
     if (json_array_size(notes)) fprintf(out, "<pre>%s</pre>\n\n", html(note_lines(notes)));
+    if (margins && *margins) fprintf(out, "<p><b>Limits</b></p>\n\n<pre>%s</pre>\n\n", xml(margins));
     summarize_cases(out, cases, CASE_PASSED);
     texts_free();
     return file_close(out) ? error_set(e, "cannot write %s: %s", path, strerror(errno)) : 0;

@@ -236,7 +236,9 @@ static struct threshold shared_threshold(const struct cli *c, const struct store
     for (size_t i = 0; i < c->arguments_count; i++) {
         struct report_input in = input_of(&runs[i]);
         json_t *baseline = baseline_of(&runs[i]);
-        struct threshold recorded = {(uint64_t)llround(1e6 * json_number_at(baseline, "late_after_ms")), THRESHOLD_SET};
+        json_t *changes = json_object_get(baseline, "changes"); /* a run of an earlier release has none */
+        double recorded_ms = json_number_at(changes ? changes : baseline, "late_after_ms");
+        struct threshold recorded = {(uint64_t)llround(1e6 * recorded_ms), THRESHOLD_SET};
         shared = threshold_of_both(shared, recorded.ns ? recorded : latency_threshold(&in));
         json_decref(baseline);
     }

@@ -96,6 +96,26 @@ static int name_width(const json_t *test) {
     return (int)MIN(json_object_get(test, "target") ? 50u : 36u, screen_columns(stdout) - ROW_COLUMNS);
 }
 
+/* Returns the limits of a test for reports/table/margins.lua. They have no unprinted parts, so a file can hold them. */
+static json_t *margins_of(const json_t *test) {
+    size_t i;
+    json_t *cell, *cells = json_array();
+    json_array_foreach(json_object_get(test, "limits"), i, cell) {
+        json_t *copy = json_copy(cell);
+        json_object_set(copy, "more_is_better", json_object_get(json_object_get(cell, UNPRINTED), "more_is_better"));
+        json_object_del(copy, UNPRINTED);
+        json_array_append_new(cells, copy);
+    }
+    return json_pack("{s:O, s:o}", "name", json_object_get(json_object_get(test, UNPRINTED), "name"), "cells", cells);
+}
+
+static void print_margins(FILE *out, const json_t *test) {
+    if (!json_array_size(json_object_get(test, "limits"))) return;
+    json_t *margins = margins_of(test);
+    print_indented(out, render_text("table.margins.of_test", margins), "    ");
+    json_decref(margins);
+}
+
 static void print_test(FILE *out, const json_t *test, bool verbose) {
     const json_t *more = json_object_get(test, UNPRINTED);
     json_int_t seeds = json_integer_at(test, "seeds");
@@ -117,6 +137,7 @@ static void print_test(FILE *out, const json_t *test, bool verbose) {
     print_indented(out, json_string_at(more, "regression"), "    ");
     print_indented(out, json_string_at(more, "expected_note"), "    ");
     print_indented(out, json_string_at(more, "exercises"), "    ");
+    if (verbose) print_margins(out, test);
     findings_print(out, json_object_get(test, "findings"));
     struct buffer lines = describe_test(test, FOR_TERMINAL, verbose);
     print_indented(out, (char *)lines.data, "    ");
@@ -141,6 +162,19 @@ static void on_test(void *ctx, const struct test *t) {
     json_decref(test);
 }
 
+static void print_baseline(FILE *out, const json_t *test) {
+    const json_t *more = json_object_get(test, UNPRINTED), *changes = json_object_get(more, "changes");
+    if (changes) {
+        const char *gap = json_array_size(json_object_get(changes, "rows")) ? "\n" : "";
+        print_fitted(out, "%s%s%s", gap, json_integer_at(more, "baseline") == CASE_FAILED ? "FAIL  " : "",
+                     json_text_at(test, "baseline"));
+        fputs(gap, out);
+    } else if (json_string_at(test, "baseline")) {
+        fprintf(out, "baseline of %s\n", json_text_at(more, "name"));
+        print_indented(out, json_string_at(test, "baseline"), "    ");
+    }
+}
+
 static void print_end(FILE *out, const json_t *suite) {
     const json_t *test, *tests = json_object_get(suite, "scenarios"), *more = json_object_get(suite, UNPRINTED);
     struct buffer lines = {0};
@@ -148,8 +182,7 @@ static void print_end(FILE *out, const json_t *suite) {
     json_array_foreach(tests, i, test) {
         const char *name = json_text_at(json_object_get(test, UNPRINTED), "name"),
                    *verdict = json_text_at(test, "verdict");
-        if (json_string_at(test, "baseline")) fprintf(out, "baseline of %s\n", name);
-        print_indented(out, json_string_at(test, "baseline"), "    ");
+        print_baseline(out, test);
         if (cli_parse_verdict(verdict) != VERDICT_VALID)
             buffer_printf(&lines, "%-8s %s\n", json_string_at(test, "error") ? "error" : verdict, name);
     }
@@ -177,17 +210,19 @@ static void log_test(const struct cli *c, const struct run_options *o, const jso
     why.size = strcspn((char *)why.data, "\n"); /* the first line */
     buffer_printf(&why, "%s%s", why.size ? "\n" : "", json_text_at(more, "as_expected"));
     buffer_printf(&why, "%s%s", json_text_at(more, "regression"), json_text_at(more, "exercises"));
-    if (baseline == CASE_FAILED || baseline == CASE_ERROR) buffer_printf(&why, "%s", json_text_at(test, "baseline"));
+    if (baseline == CASE_ERROR && !json_object_get(more, "changes"))
+        buffer_printf(&why, "%s", json_text_at(test, "baseline"));
     for (size_t i = 0; i < json_array_size(json_object_get(test, "notes")); i++) {
         bool is_open = why.size && why.data[why.size - 1] != '\n';
         buffer_printf(&why, "%snote: %s\n", is_open ? "\n" : "",
                       note_line(json_array_get(json_object_get(test, "notes"), i)));
     }
-    cli_log_result(c, file, o,
-                   json_pack("{s:o, s:f, s:s, s:I, s:s, s:O}", "why", json_text((char *)why.data), "wall_seconds",
-                             json_number_at(test, "seconds"), "verdict", json_text_at(test, "verdict"), "seeds",
-                             json_integer_at(test, "seeds"), "run", json_text_at(more, "run"), "figures",
-                             json_object_get(more, "figures")));
+    json_t *row = json_pack("{s:o, s:f, s:s, s:I, s:s, s:O, s:O*}", "why", json_text((char *)why.data), "wall_seconds",
+                            json_number_at(test, "seconds"), "verdict", json_text_at(test, "verdict"), "seeds",
+                            json_integer_at(test, "seeds"), "run", json_text_at(more, "run"), "figures",
+                            json_object_get(more, "figures"), "changes", json_object_get(more, "changes"));
+    if (json_array_size(json_object_get(test, "limits"))) json_object_set_new(row, "margins", margins_of(test));
+    cli_log_result(c, file, o, row);
     buffer_free(&why);
 }
 
@@ -245,8 +280,13 @@ static void add_test_cases(json_t *cases, const json_t *test) {
     }
     if (!json_string_at(test, "baseline")) return;
     struct buffer compared = {0};
+    const json_t *changes = json_object_get(more, "changes");
+    if (json_integer_at(more, "baseline") == CASE_FAILED)
+        buffer_printf(&compared, "%s\n", render_text("table.baseline.title", changes));
     buffer_printf(&compared, "%s", json_string_at(test, "baseline"));
     add_case(cases, test, " baseline", 0, json_integer_at(more, "baseline"), compared, NULL);
+    if (json_array_size(json_object_get(changes, "rows")))
+        json_object_set_new(json_array_get(cases, json_array_size(cases) - 1), "notable", json_true());
 }
 
 /* A reader would otherwise assume that each scenario ran on each target. */
@@ -332,6 +372,19 @@ static const char *several_targets(struct cli *c) {
     return NULL;
 }
 
+static int write_summary(const char *path, const struct suite *s, const json_t *cases, const json_t *notes,
+                         struct error *e) {
+    json_t *all = json_array();
+    for (size_t i = 0; i < s->count; i++) {
+        json_t *test = test_json(s, s->tests[i], false);
+        json_array_append_new(all, margins_of(test));
+        json_decref(test);
+    }
+    int failed = report_summary(path, cases, notes, render_text("table.margins.text", all), e);
+    json_decref(all);
+    return failed;
+}
+
 static int test_scenarios(struct cli *c) {
     struct error e = {{0}};
     const char *junit = c->given[OPTION_JUNIT], *summary = c->given[OPTION_SUMMARY];
@@ -357,7 +410,8 @@ static int test_scenarios(struct cli *c) {
     json_t *notes = NULL, *cases = junit || summary ? collect_cases(&k.suite, &notes) : NULL;
     if (junit && report_junit(junit, cases, notes, &e)) status = cli_write_failed(status, c, &e);
     if (summary && getenv("GITHUB_ACTIONS")) report_annotations(cli_out(c), cases, notes);
-    if (summary && report_summary(summary, cases, notes, &e) && !refused) status = cli_write_failed(status, c, &e);
+    if (summary && write_summary(summary, &k.suite, cases, notes, &e) && !refused)
+        status = cli_write_failed(status, c, &e);
     json_decref(notes);
     json_decref(cases);
     suite_free(&k.suite);

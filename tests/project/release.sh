@@ -115,15 +115,15 @@ check_baseline() { # sample, its median of latency_p50, pattern of its row in a 
     run test speed --baseline speed/baseline.json
     expect_says "$1: an old baseline passes equal figures" "$status ${out//$'\n'/ }" '^0 .*compared 1 of its 1 test'
     if [ "${4:-0}" -lt 5 ]; then
-        expect_says "$1: it names what has been corrected since" "$out" 'not compared.*: latency_p99, availability'
+        expect_says "$1: it names what has been corrected since" "$out" 'Not compared.*: p99, availability'
     elif [ "$4" -lt 7 ]; then
         expect_says "$1: only its availability has been corrected since" "$out" \
-            'not compared.*: availability, served_in_time;'
+            'Not compared.*: availability, the fraction within the deadline;'
     else
-        expect_none "$1: all its metrics are compared" "$(grep 'not compared' out.txt || true)"
+        expect_none "$1: all its metrics are compared" "$(grep 'Not compared' out.txt || true)"
     fi
     run test speed --baseline speed/baseline.json --set latency_ms=10
-    expect_says "$1: and finds a regression" "$status ${out//$'\n'/ }" "^1 .*latency_p50 went from $2 to"
+    expect_says "$1: and finds a regression" "$status ${out//$'\n'/ }" "^1 .*whole run +p50, ms +$2 "
     if grep -qx "#define FIGURES_MODEL ${4:-none}" "$source_tree/history/figures/figures.h"; then
         expect_none "$1: it is from this model" "$(grep 'another model' out.txt || true)"
     else
@@ -326,12 +326,12 @@ if command -v sqlite3 >/dev/null; then
 else
     skip "replays of other builds: sqlite3 is not installed"
 fi
-check_baseline baseline '4\.353' '- +- +4\.3'
-check_baseline baseline-3 '4\.262' '- +- +4\.2'
-check_baseline baseline-model-4 '4\.268' '225 +0 +4\.27 +5\.30 +8\.38' 4
-check_baseline baseline-model-5 '4\.267' '228 +0 +4\.26 +5\.29 +5\.88' 5
-check_baseline baseline-model-6 '4\.267' '228 +0 +4\.26 +5\.29 +5\.88' 6
-check_baseline baseline-model-7 '4\.267' '228 +0 +4\.26 +5\.29 +5\.88' 7
+check_baseline baseline '4\.35' '4\.3.* - +-$'
+check_baseline baseline-3 '4\.26' '4\.2.* - +-$'
+check_baseline baseline-model-4 '4\.27' '4\.27 +5\.30 +8\.38 .* 225 +0' 4
+check_baseline baseline-model-5 '4\.27' '4\.26 +5\.29 +5\.88 .* 228 +0' 5
+check_baseline baseline-model-6 '4\.27' '4\.26 +5\.29 +5\.88 .* 228 +0' 6
+check_baseline baseline-model-7 '4\.27' '4\.26 +5\.29 +5\.88 .* 228 +0' 7
 check_twins_and_metrics
 check_lies
 check_regression_test

@@ -1,5 +1,5 @@
 /* A baseline is a file with the figures of each test's runs. A figure has regressed if its median is worse by more than
- * the tolerance, and the difference is statistically significant.
+ * the tolerance, and the difference is statistically significant. reports/table/baseline.lua shows the result.
  *
  * The key of a test is "PATH on TARGET in the WORLD world". PATH is relative to the file's folder, so that a test has
  * the same key from every working directory. In files without "format", it is relative to the working directory of the
@@ -13,6 +13,8 @@
 #include <unistd.h>
 
 #include "base/paths.h"
+#include "reports/render.h"
+#include "reports/reports.h"
 
 #define FILE_FORMAT 3 /* the version of the baseline file; files of version 1 have no "format" key */
 #define FIGURE_VALUES_MAX 200u
@@ -23,21 +25,14 @@
 #define MODEL_OF_WAITS 6      /* likewise, of failover */
 #define MODEL_OF_SCHEDULE 5   /* the first in which every request counts from when it was due */
 
-struct run_metrics { /* of one run */
-    uint32_t count;
-    uint32_t clients_needed; /* 0 if there were enough */
-    struct latency items[MEASURE_LATENCIES_MAX];
-    struct threshold threshold;
-    struct {
-        uint64_t late_after_ns;
-        struct service_received all;
-    } levels[THRESHOLD_STEPS];
-};
-
 /* Each kind of operation has these figures, named like "calm_latency_p50 of write". */
 static const char *const kind_prefixes[] = {"calm_latency_p50 of ", "calm_latency_p99 of ", "fault_latency_p50 of ",
                                             "fault_latency_p99 of "};
 #define KIND_FIGURES (sizeof kind_prefixes / sizeof *kind_prefixes)
+
+/* The metrics of a block that a baseline records. */
+static const char *const block_metrics[] = {"latency_p50", "latency_p99", "longest_outage", "served_in_time",
+                                            "failover_median"};
 
 /* Counts the keys whose PATH exists relative to `folder`. PATH may contain " on ", so every occurrence is tried. */
 static size_t count_keys_with_files(const char *folder, json_t *tests) {
@@ -152,84 +147,122 @@ static double round_as_stored(double figure) {
     return strtod(text, NULL);
 }
 
+static bool can_have_baseline(const struct test *t) {
+    return !t->error && !t->expected && !t->source.pinned.has_seed;
+}
+
+static uint64_t recorded_deadline_ns(const json_t *known) {
+    return (uint64_t)json_integer_at(known, "late_after_ns");
+}
+
+/* The runs get the baseline's deadline. Otherwise a slower system would get a later one, and so fewer outages. */
 void baseline_prepare(struct suite *s) {
-    for (size_t i = 0; s->baseline && i < s->count; i++)
-        s->tests[i]->metrics = shared_calloc(FIGURE_VALUES_MAX * sizeof(struct run_metrics));
+    if (!s->baseline) return;
+    char *folder = baseline_folder(s->baseline_path, s->baseline);
+    for (size_t i = 0; i < s->count; i++) {
+        struct test *t = s->tests[i];
+        if (!can_have_baseline(t)) continue;
+        char *key = baseline_key(folder, s->baseline, t);
+        uint64_t recorded_ns = recorded_deadline_ns(json_object_get(json_object_get(s->baseline, "tests"), key));
+        if (recorded_ns && !s->updates_baseline) t->options.deadline_ns = recorded_ns;
+        t->metrics = shared_calloc(FIGURE_VALUES_MAX * sizeof *t->metrics);
+        free(key);
+    }
+    free(folder);
 }
 
 void baseline_free_test(struct test *t) {
-    if (t->metrics) munmap(t->metrics, FIGURE_VALUES_MAX * sizeof(struct run_metrics));
+    if (t->metrics) munmap(t->metrics, FIGURE_VALUES_MAX * sizeof *t->metrics);
+    json_decref(t->cells);
+    json_decref(t->changes);
 }
 
 void baseline_share_run(const struct test *t, uint32_t run, const struct measured *m) {
-    if (!t->metrics || run >= FIGURE_VALUES_MAX) return;
-    struct run_metrics *shared = &t->metrics[run];
-    shared->count = 0;
-    shared->clients_needed = m->clients_needed;
-    for (const struct latency *l = m->latencies; l < m->latencies + m->latencies_count; l++)
-        if (*l->operation && !*l->region) shared->items[shared->count++] = *l;
-
-    shared->threshold = m->threshold;
-    for (uint32_t i = 0; i < THRESHOLD_STEPS; i++) {
-        shared->levels[i].late_after_ns = m->levels[i].late_after_ns;
-        shared->levels[i].all = m->levels[i].all;
-    }
+    if (t->metrics && run < FIGURE_VALUES_MAX) t->metrics[run] = *m;
 }
 
-static void add_value(struct test *t, const char *name, double figure) {
-    if (!json_object_get(t->figures, name)) json_object_set_new(t->figures, name, json_array());
-    json_t *values = json_object_get(t->figures, name);
+/* Keeps the values sorted, so that the file does not depend on which worker was faster. */
+static void add_value(json_t *figures, const char *name, double figure) {
+    if (isnan(figure)) return;
+    if (!json_object_get(figures, name)) json_object_set_new(figures, name, json_array());
+    json_t *values = json_object_get(figures, name);
     figure = round_as_stored(figure);
-    size_t at = 0; /* keep the values sorted, so that the file does not depend on which worker was faster */
+    size_t at = 0;
     while (at < json_array_size(values) && json_real_value(json_array_get(values, at)) < figure) at++;
     json_array_insert_new(values, at, json_real(figure));
 }
 
 void baseline_add_run(struct test *t, const struct pool_report *r) {
     for (size_t i = 0; i < KEY_FIGURES && (uint32_t)r->index < FIGURE_VALUES_MAX; i++)
-        if (!isnan(r->figures[i])) add_value(t, compare_key_figure(i).metric, r->figures[i]);
+        add_value(t->figures, compare_key_figure(i).metric, r->figures[i]);
 }
 
-/* Goes through the runs in order, so that the order of the figures does not depend on the workers either. */
-static void add_kinds(struct test *t) {
-    for (size_t run = 0; run < t->results_count && run < FIGURE_VALUES_MAX; run++) {
-        uint32_t count = t->results[run].outcome == OUTCOME_VALID ? t->metrics[run].count : 0;
-        for (const struct latency *l = t->metrics[run].items; l < t->metrics[run].items + count; l++) {
-            const uint64_t ns[KIND_FIGURES] = {l->calm_p50_ns, l->calm_p99_ns, l->faulty_p50_ns, l->faulty_p99_ns};
-            for (size_t i = 0; i < KIND_FIGURES; i++) {
-                char *name = xformat("%s%s", kind_prefixes[i], l->operation);
-                if (ns[i]) add_value(t, name, (double)ns[i] / (double)NS_PER_MS);
-                free(name);
-            }
-        }
+static void add_kinds(struct test *t, const struct measured *m) {
+    for (const struct latency *l = m->latencies; l < m->latencies + m->latencies_count; l++) {
+        const uint64_t ns[KIND_FIGURES] = {l->calm_p50_ns, l->calm_p99_ns, l->faulty_p50_ns, l->faulty_p99_ns};
+        for (size_t i = 0; i < KIND_FIGURES && *l->operation && !*l->region; i++)
+            if (ns[i]) add_value(t->figures, text_printf("%s%s", kind_prefixes[i], l->operation), (double)ns[i] / 1e6);
     }
 }
 
-static uint64_t recorded_threshold_ns(const json_t *known) {
-    return (uint64_t)json_integer_at(known, "late_after_ns");
+static bool has_text(const json_t *object, const char *key, const char *text) {
+    return strcmp(json_text_at(object, key), text) == 0;
 }
 
-/* Sets the availability and the fraction served in time of all runs for one threshold, and returns that.
- * By default it is the baseline's. Otherwise a slower system would get a higher one, and so fewer outages. */
-static uint64_t use_one_threshold(struct test *t, const json_t *known) {
+/* Returns a row of the table: the keys of a cell that say what it measures. */
+static json_t *row_json(const char *kind, const char *block, const char *metric, const char *operation) {
+    return json_pack("{s:s, s:o, s:s, s:o?}", "kind", kind, "block", json_text(block), "metric", metric, "operation",
+                     json_text_or_null(operation));
+}
+
+static json_t *row_of_cell(const json_t *cell) {
+    return row_json(json_text_at(cell, "kind"), json_text_at(cell, "block"), json_text_at(cell, "metric"),
+                    json_text_at(cell, "operation"));
+}
+
+static bool is_recorded(const json_t *cell) {
+    bool is_listed = false;
+    for (size_t i = 0; i < sizeof block_metrics / sizeof *block_metrics; i++)
+        is_listed |= has_text(cell, "metric", block_metrics[i]);
+    return is_listed && !has_text(cell, "kind", "region") && !has_text(cell, "kind", "whole");
+}
+
+/* Returns the cells of a column as the file has them: each is a row with its `values`. Frees the column. */
+static json_t *cells_to_record(json_t *column) {
+    size_t i;
+    json_t *cell, *all = column_finish(column), *kept = json_array();
+    json_array_foreach(all, i, cell) {
+        if (!is_recorded(cell)) continue;
+        json_t *row = row_of_cell(cell), *values = json_object_get(json_object_get(cell, UNPRINTED), "values");
+        for (size_t k = 0; k < json_array_size(values); k++)
+            add_value(row, "values", json_real_value(json_array_get(values, k)));
+        json_array_append_new(kept, row);
+    }
+    json_decref(all);
+    return kept;
+}
+
+/* Completes t->figures and sets t->cells, for one deadline. Goes through the runs in order, so that the order of the
+ * figures does not depend on the workers either. */
+static void collect_figures(struct test *t) {
     size_t runs = MIN(t->results_count, FIGURE_VALUES_MAX);
     struct threshold shared = {0};
     for (size_t run = 0; run < runs; run++)
         if (t->results[run].outcome == OUTCOME_VALID) shared = threshold_of_both(shared, t->metrics[run].threshold);
-    for (uint32_t step = 0; step < THRESHOLD_STEPS && shared.source != THRESHOLD_SET; step++)
-        if (threshold_step_ns(step) == recorded_threshold_ns(known)) shared.ns = threshold_step_ns(step);
+    t->late_after_ns = shared.ns;
 
-    const char *name = compare_row_of(MEASURE_AVAILABILITY).metric;
-    json_array_clear(json_object_get(t->figures, name));
+    json_t *column = json_object();
+    json_array_clear(json_object_get(t->figures, compare_row_of(MEASURE_AVAILABILITY).metric));
     for (size_t run = 0; run < runs; run++) {
-        for (uint32_t i = 0; t->results[run].outcome == OUTCOME_VALID && i < THRESHOLD_STEPS; i++) {
-            struct service_received all = t->metrics[run].levels[i].all;
-            if (t->metrics[run].levels[i].late_after_ns != shared.ns) continue;
-            if (!isnan(all.availability)) add_value(t, name, all.availability);
-            if (!isnan(all.served_in_time)) add_value(t, compare_row_of(MEASURE_SERVED).metric, all.served_in_time);
-        }
+        struct measured *m = &t->metrics[run];
+        if (t->results[run].outcome != OUTCOME_VALID) continue;
+        add_kinds(t, m);
+        if (!measure_select_threshold(m, shared)) continue;
+        add_value(t->figures, compare_row_of(MEASURE_AVAILABILITY).metric, m->values[MEASURE_AVAILABILITY]);
+        add_value(t->figures, compare_row_of(MEASURE_SERVED).metric, m->values[MEASURE_SERVED]);
+        column_add_run(column, m);
     }
-    return shared.ns;
+    t->cells = cells_to_record(column);
 }
 
 /* A regression stays one, since a slower system also needs more clients. */
@@ -283,101 +316,190 @@ static bool is_of_this_model(const json_t *known) { /* releases before 0.3.0 rec
     return json_integer_at(known, "model") == FIGURES_MODEL;
 }
 
-/* Returns whether a key figure has got another definition since the baseline, so that its values cannot be compared.
+/* Returns whether a figure has got another definition since the baseline, so that its values cannot be compared.
  *
  * Models before MODEL_OF_SCHEDULE omitted requests that found no client. Those are in the tail, and with faults they
  * can be enough to move the median. These models gave every fault a failover, so a test with faults has one. */
 static bool was_redefined(struct compare_row row, const json_t *known) {
     json_int_t model = json_integer_at(known, "model");
-    if (row.measure == MEASURE_AVAILABILITY) return model < MODEL_OF_THRESHOLD;
+    if (row.measure == MEASURE_AVAILABILITY || row.measure == MEASURE_SERVED) return model < MODEL_OF_THRESHOLD;
     if (row.measure == MEASURE_FAILOVER_MEDIAN) return model < MODEL_OF_WAITS;
     if (model >= MODEL_OF_SCHEDULE) return false;
     return row.permille != 500 || json_object_get(known, compare_row_of(MEASURE_FAILOVER_MEDIAN).metric);
 }
 
+struct contrast { /* of a test with its record in the baseline */
+    struct test *t;
+    const json_t *known;
+    double tolerance;
+    bool has_other_deadline;
+    bool has_cells;                    /* the record is not from an earlier release */
+    bool needs_pooled, needs_failover; /* some cells are too rare, so the figures of all faults stand in for them */
+    uint32_t worse;                    /* a bit for each key figure */
+};
+
+static bool is_percentage(const json_t *row) {
+    return has_text(row, "metric", "availability") || has_text(row, "metric", "served_in_time");
+}
+
 /* For a percentage, this compares what is missing to 100. Returns INFINITY if a figure was 0. */
-static double percent_worse(struct compare_row row, double before, double now) {
-    if (!row.more_is_better) return 100 * (now - before) / before;
+static double percent_worse(const json_t *row, double before, double now) {
+    if (!is_percentage(row)) return 100 * (now - before) / before;
     return before - now < DOWNTIME_RISE_MIN ? 0 : 100 * (before - now) / (100 - before);
 }
 
-static void print_change(struct buffer *out, struct compare_row row, double before, double now) {
-    double percent = percent_worse(row, before, now);
-    buffer_printf(out, before < 1000 ? "%s went from %.4g" : "%s went from %.0f", row.metric, before);
-    buffer_printf(out, now < 1000 ? " to %.4g %s" : " to %.0f %s", now, row.unit);
-    if (isfinite(percent))
-        buffer_printf(out, ", %.1f %% %s", percent,
-                      row.measure == MEASURE_AVAILABILITY ? "more downtime"
-                      : row.measure == MEASURE_SERVED     ? "more late requests"
-                                                          : "worse");
-    buffer_printf(out, ": ");
-}
-
-/* Adds a line to t->compared if the figure is worse by more than the tolerance. */
-static enum verdict compare_figure(struct compare_row row, const json_t *known, struct test *t, uint64_t tolerance) {
-    struct figure_values before = figure_values_of(known, row.metric), now = figure_values_of(t->figures, row.metric);
-    double sign = row.more_is_better ? -1 : 1, percent = percent_worse(row, before.median, now.median);
-    if (before.unreadable) {
-        buffer_printf(&t->compared, "%s: left out %u value%s of the baseline that %s; %s\n", row.metric,
-                      before.unreadable, plural(before.unreadable),
-                      before.unreadable == 1 ? "is not a number" : "are not numbers",
-                      before.count ? "the others were compared" : "--update-baseline records it again");
-        if (!before.count) return VERDICT_UNKNOWN;
+/* Returns a `state` of baseline.lua, or NULL if the figure has not changed. Sets *verdict unless it is valid. */
+static const char *judge_change(const struct contrast *c, const json_t *row, const struct figure_values *before,
+                                const struct figure_values *now, enum verdict *verdict) {
+    if (!before->count && !before->unreadable)
+        return now->count >= RANK_VALUES_MIN && is_of_this_model(c->known) ? "new" : NULL;
+    if (!before->count || (before->count >= RANK_VALUES_MIN && !now->count)) {
+        *verdict = VERDICT_UNKNOWN;
+        return before->count ? "unmeasured" : "unreadable";
     }
-    if (!before.count && now.count >= RANK_VALUES_MIN && is_of_this_model(known))
-        buffer_printf(&t->compared, "%s was not compared: the baseline lacks it\n", row.metric);
-    if (before.count >= RANK_VALUES_MIN && now.count == 0) {
-        buffer_printf(&t->compared, "%s is in the baseline, but no run has measured it\n", row.metric);
-        return VERDICT_UNKNOWN;
-    }
-    if (!before.count || !now.count || !(percent > (double)tolerance + 1e-6)) return VERDICT_VALID;
-    bool significant = sign * rank_distance(now.items, now.count, before.items, before.count) >= SIGNIFICANCE_MIN;
-    bool too_few = !significant && (now.count < RANK_VALUES_MIN || before.count < RANK_VALUES_MIN);
-    print_change(&t->compared, row, before.median, now.median);
-    if (significant)
-        buffer_printf(&t->compared, "a regression (--tolerance is %lu %%; --update-baseline accepts it)\n", tolerance);
-    else if (too_few)
-        buffer_printf(&t->compared, "undecided\n");
-    else
-        buffer_printf(&t->compared, "noise can explain this\n");
-    t->lacks_runs |= too_few;
-    return significant ? VERDICT_INVALID : too_few ? VERDICT_UNKNOWN : VERDICT_VALID;
+    if (!now->count) return NULL;
+
+    double least = c->tolerance + 1e-6;
+    double distance =
+        (is_percentage(row) ? -1 : 1) * rank_distance(now->items, now->count, before->items, before->count);
+    if (percent_worse(row, now->median, before->median) > least && -distance >= SIGNIFICANCE_MIN) return "better";
+    if (!(percent_worse(row, before->median, now->median) > least)) return NULL;
+    if (distance < SIGNIFICANCE_MIN && MIN(now->count, before->count) >= RANK_VALUES_MIN) return "noise";
+    *verdict = distance < SIGNIFICANCE_MIN ? VERDICT_UNKNOWN : VERDICT_INVALID;
+    return *verdict == VERDICT_INVALID ? "regression" : "undecided";
 }
 
-static enum verdict compare_key(struct compare_row row, const json_t *known, struct test *t, uint64_t tolerance) {
-    uint64_t recorded_ns = recorded_threshold_ns(known);
-    if (!row.more_is_better || !recorded_ns || recorded_ns == t->late_after_ns)
-        return compare_figure(row, known, t, tolerance);
-    buffer_printf(&t->compared,
-                  "%s was not compared: the baseline has another threshold; use --set late_after=%.9g, or "
-                  "--update-baseline\n",
-                  row.metric, (double)recorded_ns / 1e9);
-    return VERDICT_UNKNOWN;
-}
-
-static enum verdict compare_kinds(const json_t *known, struct test *t, uint64_t tolerance) {
+/* Adds the row to the test's changes if it has changed, and frees it otherwise. */
+static void compare_row(struct contrast *c, json_t *row, struct figure_values before, struct figure_values now) {
     enum verdict verdict = VERDICT_VALID;
-    json_t *names = json_deep_copy(known);
-    json_object_update_missing(names, t->figures);
+    bool is_comparable = !c->has_other_deadline || !(is_percentage(row) || has_text(row, "metric", "longest_outage"));
+    const char *state = is_comparable ? judge_change(c, row, &before, &now, &verdict) : NULL;
+    if (state || before.unreadable) {
+        json_object_update_new(row,
+                               json_pack("{s:s*, s:o*, s:o*, s:i}", "state", state, "before",
+                                         before.count ? json_real(before.median) : NULL, "now",
+                                         now.count ? json_real(now.median) : NULL, "unreadable", before.unreadable));
+        json_array_append(json_object_get(c->t->changes, "rows"), row);
+    }
+
+    c->t->baseline = verdict_merge(c->t->baseline, verdict);
+    for (size_t i = 0; i < KEY_FIGURES && verdict != VERDICT_VALID; i++)
+        c->worse |= (uint32_t)has_text(row, "metric", compare_key_figure(i).metric) << i;
+    json_decref(row);
+}
+
+static uint32_t runs_of(const json_t *figures) {
+    return figure_values_of(figures, "latency_p50").count;
+}
+
+/* Whether too few runs have a figure, although the test has more. Damaged values must not pass for rare ones. */
+static bool is_rare(const struct contrast *c, const struct figure_values *before, const struct figure_values *now) {
+    return !before->unreadable && (before->count < MIN(RANK_VALUES_MIN, runs_of(c->known)) ||
+                                   now->count < MIN(RANK_VALUES_MIN, runs_of(c->t->figures)));
+}
+
+static const json_t *find_cell(const json_t *cells, const json_t *row) {
+    static const char *const keys[] = {"metric", "operation", "block", "kind"};
+    for (size_t i = 0; i < json_array_size(cells); i++) {
+        size_t same = 0;
+        while (same < 4 && has_text(json_array_get(cells, i), keys[same], json_text_at(row, keys[same]))) same++;
+        if (same == 4) return json_array_get(cells, i);
+    }
+    return NULL;
+}
+
+/* Returns false if the cell is too rare to be compared. */
+static bool get_cell_values(const struct contrast *c, const json_t *row, struct figure_values *before,
+                            struct figure_values *now) {
+    *before = figure_values_of(find_cell(json_object_get(c->known, "table"), row), "values");
+    *now = figure_values_of(find_cell(c->t->cells, row), "values");
+    return !is_rare(c, before, now);
+}
+
+static void compare_cell(struct contrast *c, const json_t *cell) {
+    struct figure_values before, now;
+    if (!is_recorded(cell)) return;
+    if (get_cell_values(c, cell, &before, &now)) {
+        compare_row(c, row_of_cell(cell), before, now);
+        return;
+    }
+    c->needs_failover |= has_text(cell, "metric", "failover_median");
+    c->needs_pooled |= !has_text(cell, "metric", "failover_median");
+    if (has_text(cell, "metric", "longest_outage")) /* every block has one */
+        json_array_append_new(json_object_get(c->t->changes, "rare"), json_text(json_text_at(cell, "block")));
+}
+
+static void compare_cells(struct contrast *c) {
+    size_t i;
+    const json_t *cell, *recorded = json_object_get(c->known, "table");
+    json_array_foreach(c->t->cells, i, cell) compare_cell(c, cell);
+    json_array_foreach(recorded, i, cell) {
+        if (!find_cell(c->t->cells, cell)) compare_cell(c, cell);
+    }
+}
+
+/* Compares a figure that stands in for cells. It may be as rare as they are. But if every run of the baseline had it
+ * and none has now, it is missing: a failover may never have ended. */
+static void compare_pooled(struct contrast *c, json_t *row, const char *name) {
+    struct figure_values before, now;
+    bool is_cell = c->has_cells && get_cell_values(c, row, &before, &now);
+    before = figure_values_of(c->known, name);
+    now = figure_values_of(c->t->figures, name);
+    bool is_missing = before.count == runs_of(c->known) && !now.count;
+    if (is_cell || (c->has_cells && is_rare(c, &before, &now) && !is_missing))
+        json_decref(row);
+    else
+        compare_row(c, row, before, now);
+}
+
+static void compare_kinds(struct contrast *c) {
+    json_t *names = json_deep_copy(c->known);
+    json_object_update_missing(names, c->t->figures);
     for (void *at = json_object_iter(names); at; at = json_object_iter_next(names, at)) {
-        struct compare_row row = {MEASURES, .metric = json_object_iter_key(at), .unit = "ms"};
-        for (size_t i = 0; i < KIND_FIGURES; i++)
-            if (strncmp(row.metric, kind_prefixes[i], strlen(kind_prefixes[i])) == 0)
-                verdict = verdict_merge(verdict, compare_figure(row, known, t, tolerance));
+        const char *name = json_object_iter_key(at);
+        for (size_t i = 0; i < KIND_FIGURES; i++) {
+            if (strncmp(name, kind_prefixes[i], strlen(kind_prefixes[i])) != 0) continue;
+            compare_pooled(c,
+                           row_json(i < 2 ? "calm" : "faults", i < 2 ? "no fault" : "all faults",
+                                    compare_key_figure(i % 2).metric, name + strlen(kind_prefixes[i])),
+                           name);
+        }
     }
     json_decref(names);
-    return verdict;
+}
+
+/* Whether all requests of both sides are in the block "no fault". */
+static bool has_only_calm_cells(const struct contrast *c) {
+    const json_t *sides[] = {c->t->cells, json_object_get(c->known, "table")};
+    for (size_t side = 0; side < 2; side++)
+        for (size_t i = 0; i < json_array_size(sides[side]); i++)
+            if (!has_text(json_array_get(sides[side], i), "kind", "calm")) return false;
+    return c->has_cells;
+}
+
+static void compare_whole_run(struct contrast *c) {
+    const struct compare_row rows[] = {compare_key_figure(0), compare_key_figure(1),
+                                       compare_row_of(MEASURE_AVAILABILITY), compare_row_of(MEASURE_SERVED)};
+    for (const struct compare_row *r = rows; r < rows + sizeof rows / sizeof *rows; r++)
+        if (!was_redefined(*r, c->known) && !(r->measure == MEASURE_SERVED && has_only_calm_cells(c)))
+            compare_row(c, row_json("whole", "whole run", r->metric, ""), figure_values_of(c->known, r->metric),
+                        figure_values_of(c->t->figures, r->metric));
+
+    struct compare_row failover = compare_row_of(MEASURE_FAILOVER_MEDIAN);
+    if (c->needs_failover && !was_redefined(failover, c->known))
+        compare_pooled(c, row_json("whole", "whole run", failover.metric, ""), failover.metric);
 }
 
 static void name_uncompared(const json_t *known, struct test *t) {
+    static const char *const words[KEY_FIGURES] = {"p50", "p99", "availability", "failover"};
     struct buffer names = {0};
     for (size_t i = 0; i < KEY_FIGURES; i++) {
         struct compare_row row = compare_key_figure(i);
         bool exists = json_object_get(known, row.metric) || json_object_get(t->figures, row.metric);
-        if (exists && was_redefined(row, known)) buffer_printf(&names, "%s%s", names.size ? ", " : "", row.metric);
+        if (exists && was_redefined(row, known)) buffer_printf(&names, "%s%s", names.size ? ", " : "", words[i]);
     }
-    if (json_integer_at(known, "model") < MODEL_OF_THRESHOLD)
-        buffer_printf(&names, "%s%s", names.size ? ", " : "", compare_row_of(MEASURE_SERVED).metric);
+    if (was_redefined(compare_row_of(MEASURE_SERVED), known))
+        buffer_printf(&names, "%sthe fraction within the deadline", names.size ? ", " : "");
     if (json_integer_at(known, "model") < MODEL_OF_SCHEDULE)
         buffer_printf(&names, "%sthe latencies of each kind of operation", names.size ? ", and " : "");
 
@@ -422,7 +544,9 @@ static json_t *summary_of_baseline(const json_t *known) {
 static void offer_typical_run(const struct suite *s, struct test *t, const json_t *known, uint32_t worse) {
     struct error e = {{0}};
     json_t *before = summary_of_baseline(known);
-    json_object_set_new(before, "comparison", json_text((char *)t->compared.data));
+    json_object_set_new(t->changes, "notes", result_text((char *)t->compared.data));
+    json_object_set_new(before, "comparison", json_text(render_text("table.baseline.text", t->changes)));
+    json_object_set(before, "changes", t->changes);
     json_t *now = store_typical_run(s, t, worse, before, &e);
     const json_t *all = json_array_get(json_object_get(now, "groups"), 0);
     if (json_true_at(json_object_get(all, "at_least"), "p99"))
@@ -431,10 +555,12 @@ static void offer_typical_run(const struct suite *s, struct test *t, const json_
             "the latencies are lower bounds: they count %lld operations of a typical run that got no answer\n",
             json_integer_at(all, "not_answered"));
     if (now) {
-        buffer_printf(&t->compared, "to see a typical run beside the baseline's:\n  harrow report");
-        run_add_option(&t->compared, "--latency", json_text_at(now, "run"));
-        run_add_option(&t->compared, "--out", s->batch.store);
-        buffer_printf(&t->compared, "\n");
+        struct buffer command = {0};
+        buffer_printf(&command, "harrow report");
+        run_add_option(&command, "--latency", json_text_at(now, "run"));
+        run_add_option(&command, "--out", s->batch.store);
+        json_object_set_new(t->changes, "command", result_text((char *)command.data));
+        buffer_free(&command);
     } else {
         buffer_printf(&t->compared, "cannot store a typical run: %s\n", e.text);
     }
@@ -442,31 +568,39 @@ static void offer_typical_run(const struct suite *s, struct test *t, const json_
     json_decref(now);
 }
 
+static void compare_figures(struct contrast *c) {
+    if (c->has_cells) compare_cells(c);
+    c->needs_pooled |= !c->has_cells;
+    c->needs_failover |= c->needs_pooled;
+    if (c->needs_pooled) compare_kinds(c);
+    compare_whole_run(c);
+
+    if (!c->has_other_deadline || was_redefined(compare_row_of(MEASURE_AVAILABILITY), c->known)) return;
+    c->t->baseline = verdict_merge(c->t->baseline, VERDICT_UNKNOWN);
+    buffer_printf(&c->t->compared,
+                  "availability, outages and the fraction within the deadline were not compared: the baseline has "
+                  "another deadline; use --set late_after=%.9g, or --update-baseline\n",
+                  (double)recorded_deadline_ns(c->known) / 1e9);
+}
+
 static void compare_test(struct suite *s, struct test *t, const json_t *known) {
-    uint64_t tolerance = s->tolerance_percent;
-    uint32_t worse = 0; /* a bit for each key figure */
     if (!shares_a_figure(known, t)) {
         t->baseline = VERDICT_UNKNOWN;
         buffer_printf(&t->compared, "nothing was compared: the file has none of the metrics of this test; "
                                     "--update-baseline records them\n");
         return;
     }
+    uint64_t deadline_ns = recorded_deadline_ns(known) ? recorded_deadline_ns(known) : t->late_after_ns;
+    struct contrast c = {t, known, (double)s->tolerance_percent, .has_other_deadline = deadline_ns != t->late_after_ns,
+                         .has_cells = json_array_size(json_object_get(known, "table")) && is_of_this_model(known)};
     s->compared++;
-    for (size_t i = 0; i < KEY_FIGURES; i++) {
-        if (was_redefined(compare_key_figure(i), known)) continue;
-        enum verdict verdict = compare_key(compare_key_figure(i), known, t, tolerance);
-        t->baseline = verdict_merge(t->baseline, verdict);
-        worse |= (uint32_t)(verdict != VERDICT_VALID) << i;
-    }
-    if (json_integer_at(known, "model") >= MODEL_OF_THRESHOLD)
-        t->baseline = verdict_merge(t->baseline, compare_key(compare_row_of(MEASURE_SERVED), known, t, tolerance));
-    t->baseline = verdict_merge(t->baseline, compare_kinds(known, t, tolerance));
-    if (!worse && t->baseline != VERDICT_VALID) worse = ALL_FIGURES;
-    if (!t->compared.size) buffer_printf(&t->compared, "no metric is more than %lu %% worse\n", tolerance);
-    if (t->lacks_runs)
-        buffer_printf(&t->compared,
-                      "to decide, the baseline and this test each need at least %u runs with the metric\n",
-                      RANK_VALUES_MIN);
+    t->changes = json_pack("{s:o, s:I, s:f, s:i, s:i, s:[], s:[]}", "name", result_text(t->name), "tolerance",
+                           (json_int_t)s->tolerance_percent, "late_after_ms", (double)deadline_ns / 1e6, "runs",
+                           runs_of(t->figures), "runs_min", RANK_VALUES_MIN, "rows", "rare");
+    compare_figures(&c);
+    json_object_set_new(t->changes, "verdict", json_string(verdict_name(t->baseline)));
+
+    uint32_t worse = c.worse || t->baseline == VERDICT_VALID ? c.worse : ALL_FIGURES;
     name_uncompared(known, t);
     name_too_few_clients(t);
     if (worse && !is_of_this_model(known))
@@ -474,12 +608,14 @@ static void compare_test(struct suite *s, struct test *t, const json_t *known) {
                                     "which may explain this\nto record it again, repeat this command with "
                                     "--update-baseline on a version of your system that you trust\n");
     if (worse) offer_typical_run(s, t, known, worse);
+    json_object_set_new(t->changes, "notes", result_text((char *)t->compared.data));
 }
 
 static json_t *record_test(const struct suite *s, struct test *t) {
     struct error e = {{0}};
     json_t *record = json_copy(t->figures), *typical = store_typical_run(s, t, ALL_FIGURES, NULL, &e);
     uint64_t valid = t->counts[OUTCOME_VALID];
+    json_object_set(record, "table", t->cells);
     json_object_set_new(record, "model", json_integer(FIGURES_MODEL));
     json_object_set_new(record, "late_after_ns", json_integer((json_int_t)t->late_after_ns));
     buffer_printf(&t->compared, "recorded from %lu run%s; nothing was compared\n", valid, plural(valid));
@@ -498,15 +634,10 @@ static json_t *record_test(const struct suite *s, struct test *t) {
     return record;
 }
 
-static bool can_have_baseline(const struct test *t) {
-    return !t->error && !t->expected && !t->source.pinned.has_seed;
-}
-
 static void compare_or_record_test(struct suite *s, struct test *t, const char *key) {
     json_t *tests = json_object_get(s->baseline, "tests");
     const json_t *known = s->updates_baseline ? NULL : json_object_get(tests, key);
     uint64_t valid = t->counts[OUTCOME_VALID];
-    t->late_after_ns = use_one_threshold(t, known);
     if (known && valid && is_outdated(known)) {
         t->uncompared = true;
         s->outdated++;
@@ -545,17 +676,20 @@ static bool may_record(const struct suite *s, const char *folder) {
  *| By default, harrow records 30 runs per test in simulated time, or 10 in real time. The maximum is 200. It keeps
  *| these [metrics](comparisons.md#metrics):
  *|
- *| - `latency_p50`, `latency_p99`, `availability`, `served_in_time` and `failover_median`;
- *| - for each kind of operation, the p50 and p99 of the requests that overlapped no fault
- *|   (`calm_latency_p50 of write`), and of the requests that did (`fault_latency_p50 of write`).
+ *| - for "no fault" and each other [block](comparisons.md#the-table) of faults or surges: the p50 and p99 of each kind
+ *|   of operation, the longest outage, the fraction within the deadline, and the failover;
+ *| - for the whole run: the p50, the p99, the availability, and the fraction within the deadline.
  *|
- *| It also keeps the [threshold](comparisons.md#late-answers) of `availability`, and later runs use that by default.
+ *| A block that fewer than 8 runs had is too rare to compare. harrow then also compares the latencies of "all faults"
+ *| and the failover of the whole run. A baseline of 0.6.0 or earlier has these instead of blocks.
+ *|
+ *| Later runs use the baseline's deadline, even if the scenario's limit changes, unless you set `late_after`.
  *|
  *| A metric has regressed, and the exit status is 1, if both of these hold:
  *|
  *| - Its median is more than 5 % worse. `--tolerance` changes this threshold. For availability, harrow compares the
  *|   downtime, so a drop from 99 % to 98 % is 100 % worse. It ignores a drop of less than 0.1 percentage points.
- *|   It treats `served_in_time` likewise.
+ *|   It treats the fraction within the deadline likewise.
  *| - The difference is significant: p is below about 0.001 in the Mann-Whitney U test. This needs at least 8 recorded
  *|   and 8 new runs. With fewer runs, a worse metric makes the suite unknown. Use more seeds if a metric varies widely,
  *|   as p99 does under faults.
@@ -586,7 +720,7 @@ int baseline_compare(struct suite *s, struct error *e) {
         struct test *t = s->tests[i];
         if (!can_have_baseline(t) || !test_is_complete(s, t) || t->counts[OUTCOME_INVALID]) continue;
         char *key = baseline_key(folder, s->baseline, t);
-        add_kinds(t);
+        collect_figures(t);
         compare_or_record_test(s, t, key);
         free(key);
     }

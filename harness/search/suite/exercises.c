@@ -70,8 +70,7 @@ static void add_regression_run(const struct suite *s, const struct test *t, cons
     if (has_calm_load) tally_count(s->exercises, group_of(s, t), CALM_LOAD, serves, log);
 }
 
-void exercises_add_run(const struct suite *s, const struct test *t, const struct run_result *r) {
-    json_t *log = s->batch.shard ? s->batch.shard->detail = json_array() : NULL;
+void exercises_add_run(const struct suite *s, const struct test *t, const struct run_result *r, json_t *log) {
     for (const struct check_result *c = r->checks; c < r->checks + r->checks_count; c++) {
         if (c->verdict == VERDICT_UNKNOWN && !c->not_exercised) continue; /* an undecided check shows nothing */
         char *label = label_of(r, c);

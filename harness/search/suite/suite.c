@@ -32,6 +32,7 @@ static struct test *add_test(struct suite *s, const char *file, const char *erro
                        .error = error ? xstrdup(error) : NULL,
                        .weight = 1,
                        .figures = json_object(),
+                       .limits = json_object(),
                        .baseline = VERDICT_VALID};
     ARRAY_ROOM(s->tests, s->count, s->capacity);
     return s->tests[s->count++] = t;
@@ -61,6 +62,8 @@ static struct test *load_test(struct suite *s, const char *file, const struct ru
     if (scenario_check(&t->options, &loaded, &e) || !target_get(t->options.target, &e)) t->error = xstrdup(e.text);
     if (!t->error && script_scenario(loaded)->regression.cause)
         regression_load(s, t, &script_scenario(loaded)->regression);
+    if (!t->error && s->baseline) /* other seeds may draw other limits */
+        t->options.deadline_ns = scenario_latency_limit_ns(script_scenario(loaded));
     if (script)
         *script = loaded;
     else
@@ -105,6 +108,7 @@ static void test_free(struct test *t) {
     baseline_free_test(t);
     regression_free(t);
     json_decref(t->figures);
+    json_decref(t->limits);
     json_decref(t->findings);
     json_decref(t->notes);
     void *const owned[] = {t->file, t->name, t->error, t->expected, t->lacks, t->results, t->compared.data, t};
@@ -459,6 +463,12 @@ static void store_failure(const struct suite *s, struct run_options o, const vol
     if (stored.verdict == VERDICT_INVALID) memcpy(failure->run, stored.run, sizeof failure->run);
 }
 
+static void count_last_run(const struct suite *s, uint32_t test) {
+    json_t *detail = s->batch.shard ? s->batch.shard->detail = json_pack("{s:[], s:[]}", "exercises", "limits") : NULL;
+    exercises_add_run(s, s->tests[test], worker_last_result(), json_object_get(detail, "exercises"));
+    margins_send(s, test, worker_last_result(), json_object_get(detail, "limits"));
+}
+
 static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
     const struct suite *s = ctx;
     const struct test *t = s->tests[index >> 32];
@@ -471,7 +481,7 @@ static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *int
         worker_measure(s->batch.store, &o, interrupted, out, &measured);
     else
         worker_run(s->batch.store, &o, o.seed, interrupted, out, NULL);
-    if (!out->refused && !out->crashed && !out->interrupted) exercises_add_run(s, t, worker_last_result());
+    if (!out->refused && !out->crashed && !out->interrupted) count_last_run(s, (uint32_t)(index >> 32));
     if (out->measured) baseline_share_run(t, (uint32_t)index, &measured);
     /* Count the time before the report is written. Otherwise, a failing test would get fewer seeds. */
     t->progress->spent_ns += monotonic_ns() - start_ns;
@@ -484,13 +494,17 @@ static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *int
 
 static bool restore_seed(void *ctx, const struct pool_report *r, const json_t *detail) {
     const struct suite *s = ctx;
-    const struct test *t = s->tests[r->index >> 32];
-    return (uint32_t)r->index < t->seeds && exercises_restore(s, t, r, detail);
+    struct test *t = s->tests[r->index >> 32];
+    if ((uint32_t)r->index >= t->seeds || !exercises_restore(s, t, r, json_object_get(detail, "exercises")))
+        return false;
+    margins_restore(t, json_object_get(detail, "limits"));
+    return true;
 }
 
 static void announce(const struct suite *s, struct test *t) {
-    if (!t->announced) s->on_test(s->ctx, t);
+    if (t->announced) return;
     t->announced = true;
+    s->on_test(s->ctx, t);
 }
 
 /* Returns what only the runs of a scenario have shown that it needs in vain, or NULL. */
@@ -509,6 +523,7 @@ static void on_report(void *ctx, const struct pool_report *r) {
     struct suite *s = ctx;
     struct test *t = s->tests[r->index >> 32];
     enum outcome outcome = outcome_of(t, r);
+    margins_receive(s);
     while (t->results_count <= (uint32_t)r->index) {
         ARRAY_ROOM(t->results, t->results_count, t->results_capacity);
         t->results[t->results_count++] = (struct seed_result){0};
@@ -537,6 +552,7 @@ static void on_report(void *ctx, const struct pool_report *r) {
 
 static void on_tick(void *ctx) {
     const struct suite *s = ctx;
+    margins_receive(s); /* or a full pipe would keep a worker from its report */
     s->on_tick(s->ctx);
     progress_show("%lu run%s", s->batch.totals.done, plural(s->batch.totals.done));
 }
@@ -592,7 +608,10 @@ int suite_run(struct suite *s) {
         if (s->tests[i]->error) announce(s, s->tests[i]);
     }
     baseline_prepare(s);
-    if (batch_run(&s->batch, p, &s->error)) return -1;
+    if (margins_open(s)) return -1;
+    int failed = batch_run(&s->batch, p, &s->error);
+    margins_close(s);
+    if (failed) return -1;
     leave_out_refused(s);
     if (tally_is_full(s->exercises))
         return error_set(&s->error, "the checks, faults and expectations have too many different names to count; "

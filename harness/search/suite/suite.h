@@ -4,6 +4,7 @@
  *   verdicts.c     judges the tests, and returns the results as JSON
  *   exercises.c    counts the seeds that exercised each check and each kind of fault
  *   regressions.c  counts how often a regression test fails for its own cause, and for others
+ *   margins.c      collects what the runs measured for the limits of their checks
  *   baseline.c     compares their figures with those of an earlier suite
  *   typical_run.c  stores one run that stands for the figures of a test */
 #pragma once
@@ -56,13 +57,15 @@ struct test { /* a scenario with its options */
     size_t results_count, results_capacity;
     uint64_t done, counts[OUTCOMES], ops_ok, ops_ok_min;
     double seconds;
-    json_t *findings;            /* as findings_collect sets it */
-    json_t *notes;               /* counts, as in note_counts.h */
-    json_t *figures;             /* maps each figure to its values in the valid runs */
-    struct run_metrics *metrics; /* by run, in shared memory, since they do not fit into a pool_report */
-    uint64_t late_after_ns;      /* with a baseline, the threshold of its availability */
-    bool lacks_runs;             /* a metric is worse, but too few runs have it */
-    struct buffer compared;      /* the result of the comparison with the baseline, as text */
+    json_t *findings;         /* as findings_collect sets it */
+    json_t *notes;            /* counts, as in note_counts.h */
+    json_t *figures;          /* maps each figure to its values in the valid runs */
+    json_t *limits;           /* a column of the limits of its checks, as column_add_limits makes it */
+    struct measured *metrics; /* with a baseline, by run; in shared memory, since they do not fit into a pool_report */
+    json_t *cells;            /* those of its table that a baseline records */
+    uint64_t late_after_ns;   /* the deadline of these */
+    json_t *changes;          /* the result of the comparison, as reports/table/baseline.lua describes it; or NULL */
+    struct buffer compared;   /* the notes on that result, or the reason why there is none */
     enum verdict baseline;
     bool uncompared;      /* nothing was compared with the baseline; `compared` says why */
     bool optional;        /* nobody has named its scenario, so it is left out if the target lacks what it needs */
@@ -94,6 +97,7 @@ struct suite {
     size_t count, capacity;
     struct test_progress *progress; /* of each test */
     struct tally *exercises;
+    int limits_pipe[2]; /* see margins.c */
     json_t *baseline;
     uint64_t compared, recorded; /* how many tests were compared with the baseline, and recorded in it */
     uint64_t outdated;           /* tests whose metrics have all been corrected since the baseline */
@@ -118,7 +122,8 @@ static inline uint64_t test_broken_runs(const struct test *t) {
 }
 bool test_is_complete(const struct suite *s, const struct test *t);
 
-void exercises_add_run(const struct suite *s, const struct test *t, const struct run_result *r); /* in a worker */
+/* Counts a run in a worker. Unless `log` is NULL, also appends the counts to that array, for the record of a shard. */
+void exercises_add_run(const struct suite *s, const struct test *t, const struct run_result *r, json_t *log);
 /* Counts a run from the record of a shard. Returns false, and counts nothing, if its log is damaged. */
 bool exercises_restore(const struct suite *s, const struct test *t, const struct pool_report *r, const json_t *log);
 /* Whether all seeds of a test that must be valid have run without a failure, and none exercised some check or part. */
@@ -126,6 +131,13 @@ bool exercises_are_missing(const struct suite *s, const struct test *t);
 json_t *exercises_json(const struct suite *s, const struct test *t); /* `name` and `seeds` of each, the rarest first */
 /* Appends a line for what is missing, and one for what only some seeds exercised. */
 void exercises_describe(const struct suite *s, const struct test *t, struct buffer *out);
+
+int margins_open(struct suite *s); /* before the workers start; sets s->error */
+void margins_close(struct suite *s);
+/* Sends the limits of a run to the parent. Unless `log` is NULL, also appends them to that array. */
+void margins_send(const struct suite *s, uint32_t test, const struct run_result *r, json_t *log);
+void margins_receive(const struct suite *s);
+void margins_restore(struct test *t, const json_t *log);
 
 void regression_load(const struct suite *s, struct test *t, const struct regression *r); /* may raise t->seeds */
 void regression_add_run(struct test *t, const struct pool_report *r);

@@ -48,11 +48,16 @@ static char *store_run(const struct suite *s, const struct test *t, size_t n, st
     return id;
 }
 
-static json_t *summary_of_run(struct rundb *db, const struct run_info *info, struct error *e) {
+static json_t *summary_of_run(struct rundb *db, const struct run_info *info, uint64_t deadline_ns, struct error *e) {
     struct history *h = history_new();
     json_t *summary = NULL;
-    if (rundb_load(db, info->run, h, e) == 0)
-        summary = latency_summary(&(struct report_input){info, h, .main_ns = run_info_main_ns(info)});
+    if (rundb_load(db, info->run, h, e) == 0) {
+        struct report_input in = {info, h, .main_ns = run_info_main_ns(info)};
+        in.threshold = (struct threshold){deadline_ns, latency_threshold(&in).source};
+        summary = latency_summary(&in);
+    }
+    json_object_del(summary, "table"); /* these two would only lengthen a baseline file */
+    json_object_del(summary, "outages");
     history_free(h);
     texts_free();
     return summary;
@@ -73,7 +78,7 @@ json_t *store_typical_run(const struct suite *s, const struct test *t, uint32_t 
     char *id = store_run(s, t, most_typical(t, figures), e);
     struct rundb *db = id ? store_find_run(s->batch.store, id, false, &info, e) : NULL;
     bool ready = db && (!baseline || write_baseline_summary(db, id, baseline, e) == 0);
-    json_t *summary = ready ? summary_of_run(db, &info, e) : NULL;
+    json_t *summary = ready ? summary_of_run(db, &info, t->late_after_ns, e) : NULL;
     run_info_free(&info);
     rundb_close(db);
     free(id);

@@ -10,11 +10,13 @@
  *   not_passed           the number of seeds for which `failures` stands
  *   runs                 on request, each seed with its enum case_result; but not for a test that counts as a whole
  *   result, baseline     the enum case_result of the test as a whole, and of its comparison with the baseline
+ *   changes              the result of that comparison, for reports/table/baseline.lua
  *   run, figures         for the index: the id of the first failure, and the medians
  * That of the suite has `runs` (their number), `remarks` and `problem`. */
 #include "harness/search/suite/suite.h"
 
 #include "harness/run/result/verdict.h"
+#include "reports/render.h"
 #include "reports/reports.h"
 
 #define UNKNOWN_SHOWN_MAX 3u
@@ -271,7 +273,9 @@ json_t *test_json(const struct suite *s, const struct test *t, bool with_runs) {
     json_object_set_new(o, "ops_ok_min", json_integer((json_int_t)t->ops_ok_min));
     json_object_set_new(o, "seconds", json_real(t->seconds));
     json_object_set_new(o, "weight", json_integer((json_int_t)t->weight));
-    json_object_set_new(o, "baseline", result_text((char *)t->compared.data));
+    const char *compared = t->changes ? render_text("table.baseline.text", t->changes) : (char *)t->compared.data;
+    json_object_set_new(o, "baseline", result_text(compared));
+    json_object_set_new(o, "limits", t->announced ? column_finish(json_deep_copy(t->limits)) : json_array());
     json_object_set_new(o, "findings", t->findings ? json_incref(t->findings) : json_array());
     json_object_set_new(o, "failures", worst_seeds(s, t, &run));
     note_counts_report(t->notes, o);
@@ -289,6 +293,7 @@ json_t *test_json(const struct suite *s, const struct test *t, bool with_runs) {
     json_object_set_new(more, "problem", test_problem(s, t));
     json_object_set_new(more, "result", json_integer(result_of_all_seeds(s, t)));
     json_object_set_new(more, "baseline", json_integer(result_of_baseline(t)));
+    if (t->changes) json_object_set(more, "changes", t->changes);
     add_exercises(s, t, o, more);
     struct buffer regression = {0};
     regression_describe(t, &regression);
@@ -331,6 +336,8 @@ static void add_notes(const struct suite *s, json_t *root) {
  *|   The name `skipped: CHECK` counts the seeds that skipped an optional check.
  *| - `regression`: null, or the fields of a [regression test](hunts.md#regression-tests). `failed_now` counts the
  *|   seeds that had its cause, and `other_causes` has the `id`, `title`, `count` and lowest `seed` of each other one.
+ *| - `limits`: a cell for each limit of its checks, as in `table-json`.
+ *| - `baseline`: null, or the result of the comparison with the baseline, as text.
  *| - `notes`: those of this test alone.
  *| - `failures`: each has `replay`, the command that runs its seed again, and `replay_folder`, the command that replays
  *|   the run directory. An invalid seed has the `cause_id` and `cause_title` that decided it, and all in `cause_ids`.

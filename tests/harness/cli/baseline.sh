@@ -10,6 +10,11 @@ scenario() { # FILE, milliseconds of latency
         network = { latency = 0.001 * $2 } }" >"$1"
 }
 suite() { run test --seeds 1..8 "$@"; }
+regressions() { # prints the rows without a footnote that got worse, as "block: label: baseline now"
+    awk -F '  +' '/^[a-z]/ { block = $0 }
+        /^  [a-z].*(\+[0-9.]+ (%|ms)|-[0-9.]+ pts)$/ { print block ": " $2 ": " $3, $4 }' out.txt
+}
+expect_regression() { expect_says "$1" "$status $(regressions | xargs)" "^1 .*$2"; } # WHAT, a pattern of its row
 
 mkdir -p project/{speed,figures}
 cd project
@@ -26,10 +31,10 @@ cp -r figures before
 sed 's/"model"/"other"/' figures/new.json >figures/first.json
 suite speed --baseline figures/first.json
 expect_says "availability is not compared with an earlier release's" "$status ${out//$'\n'/ }" \
-    '^0 .*not compared, .*latency_p99, availability'
+    '^0 .*Not compared, .*p99, availability'
 suite speed --baseline figures/first.json --update-baseline
 suite speed --baseline figures/first.json
-expect "until it is recorded again" [ "$status $(grep -c 'not compared' out.txt)" = "0 0" ]
+expect "until it is recorded again" [ "$status $(grep -ci 'not compared' out.txt)" = "0 0" ]
 rm figures/first.json
 
 scenario speed/a.lua 20
@@ -94,20 +99,30 @@ scenario red.lua 3
 suite red.lua --baseline red.json --out "new store"
 expect_status "a regression fails" 1
 expect "and its test is never called valid" [ "$(grep -cw valid out.txt)" -eq 0 ]
-expect_says "both values are named" "$out" 'latency_p50 went from [0-9.]+ to [0-9.]+ ms'
+expect_says "the first line says so" "$out" '^FAIL  red.lua is slower than its baseline$'
+expect_regression "both values are named" 'no fault: write p50, ms: [0-9.]+ [0-9.]+'
+expect_none "by no key of JSON" "$(grep 'latency_\|_in_time' out.txt)"
+expect_same "the advice stands once" 1 "$(grep -c -- --update-baseline out.txt)"
 expect "the model is not blamed" [ "$(grep -c 'another model' out.txt)" -eq 0 ]
-read -r before after < <(awk '$1 == "latency_p50" { print $4, $6 }' out.txt)
+read -r before after < <(regressions | sed -n 's/^whole run: p50, ms: //p')
 eval "run $(sed -n 's/^ *harrow \(report .*\)/\1/p' out.txt)"
 expect_status "the printed command works, without the store of the recording" 0
 expect "and shows typical runs of both" [ "$(grep -A 1 '^all ' out.txt |
-    awk -v a="$after" -v b="$before" '($4 / (NR == 1 ? a : b) - 1) ^ 2 < 0.01' | wc -l)" -eq 2 ]
-expect_says "its page has the baseline and the regression" "$(tr -d '\n' <"$(sed -n 's/^report  *//p' out.txt)")" \
-    'Against the baseline.*<small>baseline</small>.*latency_p99 went from [^<]*a regression'
-expect_says "the index has each regression, and the command" "$(cat "new store/index.html")" \
-    'latency_p50 went.*latency_p99 went.*<code>harrow report --latency'
+    awk -v a="$after" -v b="$before" '($2 / (NR == 1 ? a : b) - 1) ^ 2 < 0.01' | wc -l)" -eq 2 ]
+title='<h1><span class="chip invalid">[a-z]*</span> [A-Z][a-z]* p50: [0-9.]* to [0-9.]* ms'
+table='>baseline</th>.*>no fault</th>.*>write p99, ms</td>.*<td class="r bad">\+'
+expect_says "its page is red, and has the regression" "$(tr -d '\n' <"$(sed -n 's/^report  *//p' out.txt)")" \
+    "$title.*Against the baseline.*$table"
+expect_says "so has the index, with the command" "$(tr -d '\n' <"new store/index.html")" \
+    "$title.*$table.*<code>harrow report --latency"
 jq '.tests[].latency_p50 |= [null] + .' red.json >null.json
 suite red.lua --baseline null.json
-expect_run "a null hides no regression" 1 'latency_p50: left out 1 value.* latency_p50 went[^:]*: a regression'
+expect_run "a null hides no regression" 1 'whole run +p50, ms[0-9. ]+\+[0-9]+ %  \[1\].*\[1\] .* not numbers'
+scenario red.lua 0.5
+suite red.lua --baseline red.json
+expect_said "an improvement is shown, and passes" 0 '^red.lua meets its baseline$' \
+    '^  write p50, ms .* -[0-9]+ %  better$'
+scenario red.lua 3
 sed -i 's/"model": [0-9]*/"model": 1/' red.json
 suite red.lua --baseline red.json
 expect_says "another model is named" "$status ${out//$'\n'/ }" '^1 .*from another model.*with --update-baseline'
@@ -116,17 +131,33 @@ echo "return { nodes = 3, time = 4, min_ops = 1, workload = register { rate = 50
     nemesis = function(c) sleep(2) c:during(process.kill('leader'), 1) end }" >reads.lua
 suite reads.lua --baseline reads.json
 suite reads.lua --baseline reads.json --set sync=0.01
-expect_run "slow writes cannot hide among reads and failovers" 1 'calm_latency_p50 of write went[^:]*: a regression'
+expect_regression "slow writes cannot hide among reads and failovers" 'no fault: write p50'
+expect_none "no row appears twice" "$(regressions | cut -d : -f 1,2 | sort | uniq -d)"
+suite reads.lua --baseline reads.json --set election_timeout=0.8 --junit junit.xml
+expect_regression "a failover belongs to the block of its fault" 'kill, leader: failover, ms'
+expect_none "and only to that" "$(regressions | grep '^all faults\|^whole run: failover')"
+expect_says "it is the title" "$(cat junit.xml)" '<failure [^>]*message="Failover: [0-9]+ to [0-9]+ ms"'
+jq 'del(.tests[].table)' reads.json >pooled.json
+suite reads.lua --baseline pooled.json --set election_timeout=0.8
+expect_regression "a baseline without blocks has all faults together" 'all faults: read p99.*whole run: failover'
+jq '.tests[].table[] |= if .kind == "fault" then .values |= .[:3] else . end' reads.json >rare.json
+suite reads.lua --baseline rare.json --set sync=0.01 --set election_timeout=0.8
+expect_regression "these stand in for a rare block" 'no fault: write p50.*all faults: read p99.*whole run: failover'
+expect_none "but no row appears twice" "$(regressions | cut -d : -f 1,2 | sort | uniq -d)"
+jq '.tests[] |= with_entries(if .key | test("^fault_|^failover") then .value |= (.[:3] | map(. / 2)) else . end)' \
+    rare.json >rarer.json
+suite reads.lua --baseline rarer.json
+expect_run "a rare fault does not make a suite unknown" 0 'Too few runs had "kill, leader"'
 jq 'walk(if type == "object" and has("model") then .model = 5 | .failover_median |= map(. / 3) else . end)' \
     reads.json >model5.json
 suite reads.lua --baseline model5.json
 expect_run "a corrected metric proves no regression" 0 \
-    'not compared, [^:]*: availability, failover_median, served_in_time;'
+    'Not compared, [^:]*: availability, failover, the fraction within the deadline;'
 suite reads.lua --baseline model5.json --set sync=0.01
-expect_run "and hides none in another metric" 1 'calm_latency_p50 of write went[^:]*: a regression'
+expect_regression "and hides none in another metric" 'no fault: write p50'
 sed -i 's/"model": [0-9]*/"model": 4/' reads.json
 suite reads.lua --baseline reads.json
-expect_run "with faults, the median of model 4 is not compared" 0 'not compared, [^:]*: latency_p50'
+expect_run "with faults, the median of model 4 is not compared" 0 'not compared, [^:]*: p50'
 
 outage() { # FILE, when all nodes die, and for how long
     echo "return { nodes = 3, time = 40, min_ops = 1, workload = register { rate = 30 }, nemesis = function(c)
@@ -136,19 +167,29 @@ outage down.lua 10 0.5
 suite down.lua --baseline down.json
 outage down.lua 10 1.8
 suite down.lua --baseline down.json
-expect_says "availability is compared as downtime" "$out" 'availability went from 9[78].* more downtime: a regression'
-suite down.lua --baseline down.json --set latency=0.05 --json
-expect_says "slow links do not raise the threshold of a baseline" "$out" 'availability went from 9[78][.0-9]* to [1-8]'
+expect_regression "availability is compared as downtime" 'availability, %: 9[78]'
+suite down.lua --baseline down.json --set latency=0.05
+expect_regression "slow links do not raise the deadline of a baseline" 'availability, %: 9[78][.0-9]* [1-8]'
+sed -i 's/min_ops = 1,/& checks = { latency { p50 = 0.777 } },/' down.lua
+suite down.lua --baseline down.json
+expect_regression "nor does a new limit" 'availability, %: 9[78].*within 50 ms'
+run report --latency last --json
+expect_same "also in the report of the typical run" 50 "$(jq '.latency[0].late_after_ms | round' out.txt)"
+suite down.lua --baseline limit.json
+sed -i 's/0.777/0.888/' down.lua
+suite down.lua --baseline limit.json
+expect_same "a new baseline has the limit as its deadline, and keeps it" "0 777000000" \
+    "$status $(jq '.tests[].late_after_ns' limit.json)"
 outage down.lua 10 0.5
 suite down.lua --baseline down.json --set late_after=10
-expect_run "a higher threshold is no improvement" 2 'availability was not compared: .*--set late_after=0.05,'
+expect_run "a higher threshold is no improvement" 2 'Availability, .* were not compared: .*--set late_after=0.05,'
 
 echo 'local seconds = param("slow", 1)
 return { nodes = 3, time = 10, workload = register { rate = 200, clients = 100 }, client = { late_after = 0.1 },
   nemesis = function(c) sleep(2) c:during(network.delay { by = 0.06 }, seconds) end }' >slow.lua
 suite slow.lua --baseline slow.json
 suite slow.lua --baseline slow.json --set slow=3
-expect_run "a longer slow phase is a regression" 1 'served_in_time went from (89|90)[.0-9]* to (68|69|70)[^:]*: a regr'
+expect_regression "a longer slow phase is a regression" 'whole run: within 100 ms, %: (89|90)[.0-9]* (68|69|70)'
 
 run test down.lua --baseline three.json --seeds 1..3
 expect_run "recording says that there are too few seeds" 0 'too few to tell a regression from noise'
@@ -158,15 +199,16 @@ expect_same "and a comparison says so once" "2 1" "$status $(grep -c 'at least 8
 outage down.lua 10 100
 suite down.lua --baseline down.json
 expect_says "an outage until the end counts in the latencies" "${out//$'\n'/ }" \
-    'latency_p50 went from [0-9.]+ to [0-9]{4,5} ms.*are lower bounds'
+    'whole run +p50, ms +[0-9.]+ +[0-9]{4,5} .*are lower bounds'
 eval "run $(sed -n 's/^ *harrow \(report .*\)/\1/p' out.txt)"
-expect_says "and in the report" "$out" '^all +[0-9]+ +[0-9]+ +[0-9]{4,5}\+'
+expect_said "and in the report" 0 '^all +\([0-9]{4,5}\)' 'This is a lower bound'
 outage end.lua 10 100
 same=(end.lua --time 12 --set fixed_arrivals=true)
 run run "${same[@]}" --target zab --seed 1
-run report --latency last
-p99=$(awk '$1 == "all" { print $6 }' out.txt)
-run compare "${same[@]}" --targets zab,raft --seeds 1..1 --verbose
-expect "a comparison has the report's p99" [ "$(awk '$1 $2 == "latencyp99," { print $4 }' out.txt)" = "$p99" ]
-expect_says "with the unsent operations, though no client was late before" "$p99" '^[12][0-9]{3}\+'
+run report --latency last --json
+p99=$(jq -r '.latency[0].groups[0] | "\(.ms.p99 | round) \(.at_least.p99)"' out.txt)
+run compare "${same[@]}" --targets zab,raft --seeds 1..1 --json
+expect_same "a comparison has the report's p99" "${p99% *}" "$(jq 'first(.targets[0].figures[] |
+    select(.metric == "latency_p99" and (.operation // "") == "")).median | round' out.txt)"
+expect_says "with the unsent operations, though no client was late before" "$p99" '^[12][0-9]{3} true'
 finish

@@ -19,13 +19,14 @@ check_release() { # how many tests can be compared, what is left out, a scenario
     expect_same "$release: an unchanged system passes" "0 $1" "$status $(jq .baseline.compared out.txt)"
     expect_same "$release: the result names what is left out" "$2" "$(left_out)"
     suite "faults/$3.lua" --set latency_ms=3
-    expect_said "$release: a regression fails" 1 '^ *latency_p50 went[^:]*: a regression'
+    expect_said "$release: a regression fails" 1 '^whole run$' '^  p50, ms .* \+[0-9]+ %$'
 }
 
+served='the fraction within the deadline'
 release=3291240f check_release 3 nothing leader
-release=9b8cdcd1 check_release 3 'availability, served_in_time' leader
-release=5de8f0e5 check_release 3 'availability, failover_median, served_in_time' leader
-everything='latency_p50, latency_p99, availability, failover_median, served_in_time'
+release=9b8cdcd1 check_release 3 "availability, $served" leader
+release=5de8f0e5 check_release 3 "availability, failover, $served" leader
+everything="p50, p99, availability, failover, $served"
 everything+=', and the latencies of each kind of operation'
 for release in c98ebd1 537e766 8bd299f9; do
     check_release 1 "$everything" calm

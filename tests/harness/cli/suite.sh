@@ -159,7 +159,7 @@ expect_status "other seeds meet it" 0
 speed 1.1
 run test speed.lua --baseline base.json --seeds 11..20 --junit junit.xml
 expect_status "a tenth more latency does not" 1
-expect_says "JUnit says what regressed" "$(case_of 'speed.lua baseline')" '<failure .*latency_p99 went [^:]*: a regr'
+expect_says "JUnit says what regressed" "$(case_of 'speed.lua baseline')" '<failure .*p50: [0-9.]+ to .*is slower than'
 expect "the baseline stays as it was" cmp -s base.json before.json
 run test speed.lua --baseline base.json --seeds 1..2
 expect_status "too few runs cannot decide" 2

@@ -28,7 +28,10 @@ line="exercised .rare. in $heads of 8 seeds"
 run test some.lua --seeds 1..8 --junit junit.xml --summary summary.md --out results
 expect_said "their suite passes, and says how many seeds exercised the check" 0 "$line\$"
 expect_none "it lists no seed as a failure" "$(grep -E 'seed [0-9]|more seed' out.txt || true)"
-for file in junit.xml summary.md results/index.html; do expect "$file has the count" grep -Eq "$line" $file; done
+for file in junit.xml summary.md; do expect "$file has the count" grep -Eq "$line" $file; done
+index_text() { sed -E 's|</?code>|`|g' results/index.html; }
+expect_says "and so has the index" "$(index_text)" "$line"
+expect_none "it shows no backticks" "$(grep -o 'exercised `' results/index.html)"
 expect "all JUnit cases pass" grep -q 'failures="0" errors="0".*skipped="0"' junit.xml
 run test some.lua --seeds 1..8 --json
 expect_says "JSON has the counts" "$(counts)" \
@@ -51,7 +54,7 @@ never='no seed exercised .rare #2.;'
 run test twice.lua --junit junit.xml --out results
 expect_said "a check that is listed twice must be exercised twice" 2 "$never" 'seed 1 +rare: nothing could be checked'
 expect_says "JUnit names it" "$(case_of 'twice.lua exercised')" "<error .*$never"
-expect "so does the index" grep -Eq "$never" results/index.html
+expect_says "so does the index" "$(index_text)" "$never"
 run test twice.lua some.lua --seeds 1..8 --max-unknown 50 --junit junit.xml
 expect_said "--max-unknown counts only the runs of that scenario" 0 "$never" 'unknown: 8 of 16 runs'
 expect "and JUnit has no error then" grep -q 'errors="0"' junit.xml

@@ -38,7 +38,7 @@ static void assert_in_all_outputs(const json_t *result, const char *line, const 
     struct error e;
     assert_int_equal(report_junit(path, NULL, notes, &e), 0);
     assert_in_file(path, line);
-    assert_int_equal(report_summary(path, NULL, notes, &e), 0);
+    assert_int_equal(report_summary(path, NULL, notes, NULL, &e), 0);
     assert_in_file(path, line);
     FILE *out = fopen(path, "w");
     assert_non_null(out);
