@@ -5,6 +5,8 @@ local text = require "reports.text"
 
 local SAME_TIME_MS = 50 -- faults in real time are never exactly on time
 local SLOW_START_MS = 2000 -- a first election usually takes less
+local LEADERLESS = "No node of %s reports that it leads, so this is only the time until some node answers a write."
+local SURGE = "This holds for the scenario's clients (%s): fewer would shield a system, and their retries add to it."
 local READS = { log = "reads through its log", index = "reads with ReadIndex", lease = "reads under a lease",
   ["local"] = "reads locally" }
 local SETTINGS = {
@@ -119,7 +121,11 @@ end
 
 function method.row_caveats(targets, row)
   if row.metric == "failover_median" or row.metric == "longest_outage" then
-    return { difference(targets, "election_timeout") }
+    local leaderless = list.without(figure.measured(targets, row), figure.measured(targets, "leaders"))
+    return list.present { difference(targets, "election_timeout") or false,
+      row.metric == "failover_median" and leaderless[1] and LEADERLESS:format(figure.names(leaderless)) }
+  elseif row.metric == "surge_goodput" or row.metric == "surge_recovery" then
+    return { SURGE:format((method.setting(targets, "clients"))) }
   end
   local modes = list.groups(list.filter(row.operation == "read" and targets, function(t)
     return setting_of(t, "reads")

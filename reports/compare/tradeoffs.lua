@@ -56,7 +56,8 @@ local function block_of(study, q)
     resolve(study, e)
     local row = layout.row(e.row, e.sides, e.label .. (e.row.unit ~= "1/op" and ", " .. e.row.unit or ""))
     row.notes = list.present(list.flat { { "Workload: " .. e.workload, describe_others(e) or false,
-      not e.c.all_valid and "Some of these runs are not valid, so their metrics are not comparable." }, row.notes })
+      not e.c.all_valid and "Some of these runs are not valid, so their metrics are not comparable." }, row.notes,
+      method.row_caveats(e.sides, e.row) })
     return row
   end) }
 end

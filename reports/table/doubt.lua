@@ -36,6 +36,7 @@ end
 -- of the requests. The same faults in a longer run can therefore give the opposite order.
 local function doubt_of_row(conditions, targets, row)
   local is_mixed = row.kind ~= "calm" and row.kind ~= "fault" and (conditions.faults or conditions.surges)
+    and row.metric ~= "surge_goodput"
   if is_mixed and (is_latency(row) or row.metric == "unanswered" or row.id and row.unit ~= "ms") then return MIXTURE end
   local deadlines_differ = list.groups(targets, function(t) return figure.deadline(t) or 0 end)[2]
   return (row.metric == "messages_per_op" and conditions.mixed or deadlines_differ and not is_latency(row)) and UNSUITED
