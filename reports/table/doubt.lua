@@ -24,6 +24,10 @@ local function is_latency(row) return row.metric:find "^latency" ~= nil end
 -- Returns why a value says more about the test than about the system, or nil.
 function doubt.of_value(conditions, t, row)
   local f = figure.of(t, row)
+  if row.id == "unanswered" and f.median > 0 then -- these include the requests that found no free client
+    local served = doubt.of_value(conditions, t, setmetatable({ id = "served_in_time" }, { __index = row }))
+    return served and served.key == "too_few_clients" and served or nil
+  end
   local mark = text.mark(function(key, character)
     return key == "overloaded" and t.overloaded and is_latency(row) or figure.has_mark(f, character)
   end)
