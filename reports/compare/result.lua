@@ -42,12 +42,16 @@ end
 function result.legend(comparisons, tables, winner)
   local c = comparisons[1]
   local cells = list.flat(list.pluck(list.flat(list.pluck(list.flat(list.pluck(tables, "blocks")), "rows")), "cells"))
+  local ended = list.map(list.flat(list.pluck(comparisons, "targets")), figure.runs_done)
+  local least, _, most = list.spread(ended)
+  if most == 0 then return "No run has metrics." end
+  local seeds = (least < most and "up to " or "") .. text.plural(most, "seed")
   local marking = list.pluck(cells, "is_best")[1] and winner .. " marks a clear winner."
-    or c.seeds_count < figure.RUNS_MIN
+    or not c.agreement and c.seeds_count < figure.RUNS_MIN
       and ("It takes %d seeds to tell a difference from noise."):format(figure.RUNS_MIN)
     or c.targets[2] and figure.conditions(c).ranks and "No row has a clear winner."
   return table.concat(list.present {
-    c.seeds_count > 1 and ("Medians of %d seeds."):format(c.seeds_count) or "One seed.", marking,
+    most > 1 and ("Medians of %s."):format(seeds) or "One seed.", marking,
     layout.describe_deadline(comparisons),
   }, " ")
 end
@@ -55,7 +59,7 @@ end
 -- "10 runs: 9 valid, 1 invalid"
 function result.verdicts(comparisons)
   local failed, slow, count, left = figure.failed_runs(comparisons)
-  if count == 0 then return "No run has ended" end
+  if count + left == 0 then return "No run has ended" end
   if not (failed[1] or slow[1]) then
     return left > 0 and ("Interrupted after %s of %s"):format(text.count(count), text.plural(count + left, "run"))
       or count == 1 and "The run is valid" or ("All %s are valid"):format(text.plural(count, "run"))

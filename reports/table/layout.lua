@@ -222,7 +222,7 @@ function layout.by_side(blocks, sides)
     return { title = layout.title(block), source = block, line = block.line, notes = block_notes(block, sides),
       rows = list.map(block.rows, function(row) return layout.row(row, sides) end) }
   end) }
-  if not deadline_of(sides) then
+  if blocks[1] and not deadline_of(sides) then
     local cells = list.map(sides, function(side) return { text = text.figure(figure.deadline(side)) } end)
     table.insert(t.blocks, 1, { rows = { { label = "deadline, ms", cells = cells, source = {} } } })
   end
