@@ -80,6 +80,14 @@ const char *latency_worthless(const struct history *h, uint64_t main_ns) {
     return NULL;
 }
 
+/* More clients cannot help a system that has stopped serving for good. */
+static uint32_t clients_to_advise(const struct history *h, const struct measured *m) {
+    bool never_recovered = false;
+    for (uint32_t i = 0; i < m->blocks_count; i++) never_recovered |= m->blocks[i].never_recovered;
+    if (!m->clients_needed || !never_recovered) return m->clients_needed;
+    return clients_waited_in_vain(h, operations_sent(h, m->main_ns), m->main_ns) ? 0 : m->clients_needed;
+}
+
 json_t *latency_notes(struct run_requests *r, const struct measured *m) {
     const struct history *h = r->input.history;
     struct late_share share = late_share_of(h, m->main_ns);
@@ -90,7 +98,7 @@ json_t *latency_notes(struct run_requests *r, const struct measured *m) {
     json_t *facts =
         json_pack("{s:I, s:I, s:I, s:I, s:b, s:I, s:s*}", "start_ns", (json_int_t)r->input.warmup_ns, "in_start",
                   (json_int_t)in_start, "unanswered", (json_int_t)rest.failed, "unsent", (json_int_t)rest.unsent,
-                  "is_estimate", !h->loops, "clients_needed", (json_int_t)m->clients_needed, "late", late);
+                  "is_estimate", !h->loops, "clients_needed", (json_int_t)clients_to_advise(h, m), "late", late);
     json_t *notes = render_list("latency.notes", facts);
     json_decref(facts);
     return notes;
