@@ -39,6 +39,8 @@ static int print_results(const struct cli *c, const struct grid *s) {
     json_t *root = grid_json(s, c->json || writes || c->given[OPTION_CSV]);
     const char *form = c->given[OPTION_CSV] ? "csv" : c->verbose ? "whole" : "brief";
     bool cuts = cli_cuts_results(c) && !c->given[OPTION_CSV];
+    json_object_set_new(json_object_get(root, UNPRINTED), "has_table",
+                        json_boolean(whole && !c->json && !c->given[OPTION_CSV]));
     if (whole && !c->json)
         fputs(render_text(text_printf("compare.%s.%s", s->sweeps_count ? "sweep" : "terminal", form), root), stdout);
     fputs(render_text(cuts ? "compare.terminal.main_problems" : "compare.terminal.problems", root), out);

@@ -84,9 +84,12 @@ end
 
 -- Returns the footnotes of a whole table.
 function method.caveats(c)
-  if not is_complete(c) then return {} end
-  local unequal, conditions = count_unequal_seeds(c, has_same_faults), figure.conditions(c)
+  local conditions = figure.conditions(c)
+  local loop = { conditions.closed_loop and text.CLOSED_LOOP_NOTE or nil }
+  if not is_complete(c) then return loop end
+  local unequal = count_unequal_seeds(c, has_same_faults)
   return list.present(list.flat {
+    loop,
     list.map(SETTINGS, function(s) return not s.is_of_rows and difference(c.targets, s.name) end),
     { conditions.mixed and describe_kinds(c.targets) },
     { unequal > 0 and ("The faults differ between the targets in %d of %s, since they depend on the state of the "
@@ -94,6 +97,11 @@ function method.caveats(c)
     { not conditions.closed_loop and count_unequal_seeds(c, has_same_load) > 0
       and "The load differs between the targets, because of their settings." },
   })
+end
+
+-- Returns the lines of the runs' notes, without the one that is among the footnotes of the table.
+function method.other_notes(root)
+  return list.map(root.notes, function(note) return note.id ~= "check/closed-loop" and note.line end)
 end
 
 -- The leader's region can change a latency more than the protocol does.

@@ -173,7 +173,7 @@ function compare.write(c)
     command = c.again,
     page.section {
       id = "glance", show.html(r.tables, r.legend),
-      #(c.notes or {}) + #remedies > 0 and html.aside { page.notes(list.pluck(c.notes, "line")), remedies },
+      #method.other_notes(c) + #remedies > 0 and html.aside { page.notes(method.other_notes(c)), remedies },
     },
     around,
     latency and page.section {

@@ -2,6 +2,7 @@
 local axis = require "reports.axis"
 local chart = require "reports.chart"
 local figure = require "reports.table.figure"
+local method = require "reports.compare.method"
 local compare = require "reports.compare.page"
 local sweep = require "reports.compare.sweep"
 local gnuplot = require "reports.gnuplot"
@@ -131,7 +132,7 @@ function sweep_page.write(s)
     about = { s.scenario, s.points[1].world .. " world" },
     headline = ("%s on %s, by %s"):format(s.scenario, figure.names(s.points[1].targets), text.list(s.sweep)),
     command = s.again,
-    page.section { id = "glance", show.html(tables, legend), page.notes(list.pluck(s.notes, "line")) },
+    page.section { id = "glance", show.html(tables, legend), page.notes(method.other_notes(s)) },
     is_numeric and page.section {
       id = "main", title = "Curves", chart.grid(loads, "cards fitted"),
       chart.grid(table_charts(s, tables), "cards small"),

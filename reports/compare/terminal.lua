@@ -69,7 +69,8 @@ end
 local function problems_text(root, choose, fit)
   local comparisons = root.points or root.comparisons or { root }
   local failed, slow, count = figure.failed_runs(comparisons)
-  local lines = list.map(root.notes, function(note) return text.wrap("note     " .. note.line) end)
+  local notes = root.has_table and method.other_notes(root) or list.pluck(root.notes, "line")
+  local lines = list.map(notes, function(note) return text.wrap("note     " .. note) end)
   if slow[1] then
     local excuse = root.points and ", which a sweep allows" or ""
     table.insert(lines, ("\nThe first run that did not meet a limit%s:\n  %s"):format(excuse, slow[1].replay))
