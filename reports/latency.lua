@@ -83,12 +83,14 @@ local function percentile_cells(group, ranks) return list.map(ranks, function(ra
 
 -- The table of `harrow show`. Each of run.kinds is a name and the counts of four outcomes.
 function latency.operations_text(run)
+  local outcomes = list.find(run.kinds, function(kind) return kind[5] > 0 end) and 4 or 3
   local rows = list.map(run.kinds, function(kind)
     local group = list.find(list.slice(run.groups, 2), function(one) return one.name == kind[1] end) or {}
-    return { label = kind[1], cells = list.flat { list.map(list.slice(kind, 2), count_cell),
+    return { label = kind[1], cells = list.flat { list.map(list.slice(kind, 2, 1 + outcomes), count_cell),
       percentile_cells(group, { "p50", "p90", "p99", "max" }) } }
   end)
-  local columns = columns_named { "ok", "failed", "no answer", "open", "p50 ms", "p90 ms", "p99 ms", "max ms" }
+  local columns = columns_named(list.flat { list.slice({ "ok", "failed", "no answer", "open" }, 1, outcomes),
+    { "p50 ms", "p90 ms", "p99 ms", "max ms" } })
   local notes = list.flat { run.notes, { run.closed_loop and text.CLOSED_LOOP_NOTE,
     run.worthless and ("The latencies are worthless: %s."):format(run.worthless) or false } }
   local t = { corner = "operation", columns = columns, blocks = { { rows = rows } } }
