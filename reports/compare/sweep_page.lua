@@ -14,7 +14,8 @@ local show = require "reports.table.show"
 local text = require "reports.text"
 
 local OWN_TICKS_MAX = 8
-local KEY_METRICS = { "throughput", "latency_p50", "latency_p99", "failover_median", "messages_per_op" } -- always saved
+local KEY_METRICS = { "throughput", "latency_p50", "latency_p99", "failover_median", "messages_per_op", "availability",
+  "served_in_time", "longest_outage", "fault_served_in_time", "fault_outage" } -- always saved
 local TIMES = { "latency", "jitter", "sync", "heartbeat", "time", "start" } -- and the timeouts and costs
 
 local sweep_page = {}
