@@ -615,26 +615,21 @@ static void the_csv_is_a_line_per_target_seed_and_figure(void **state) {
     history_free(p.h);
 }
 
-static char *table_of(const struct pair *p) {
+static const char *table_of(const struct pair *p) {
     json_t *root = pair_json(p);
-    char *text = xstrdup(strstr(render_text("compare.terminal.whole", root), "all runs\n") + strlen("all runs\n"));
-    *strstr(text, "\nTo open") = 0;
+    const char *text = strstr(render_text("compare.terminal.whole", root), "\nwhole runs ");
     json_decref(root);
+    assert_non_null(text);
     return text;
 }
 
 static void the_table_breaks_where_it_would_be_too_wide(void **state) {
     struct pair p;
     make_pair(&p);
-    char *wide = table_of(&p);
+    assert_null(strstr(table_of(&p) + 1, "\nwhole runs "));
+    assert_non_null(strstr(table_of(&p), " 0..1.00 | 2.00..3.00\n"));
     p.targets[0].name = "raft:with=a-setting-that-is-so-long-that-it-needs-a-table";
-    char *narrow = table_of(&p);
-    /* The narrow one has a blank line between its parts. Both have one line that explains the mark. */
-    assert_int_equal(lines_of(narrow) - 1, 2 * (lines_of(wide) - 1) + 1);
-    assert_non_null(strstr(wide, "\nmessages per operation "));
-    assert_non_null(strstr(wide, " 0.500  0..1.00  2.50  2.00..3.00\n"));
-    free(wide);
-    free(narrow);
+    assert_non_null(strstr(table_of(&p) + 1, "\nwhole runs "));
     history_free(p.h);
 }
 
@@ -670,7 +665,7 @@ static void the_page_is_self_contained_and_lists_runs_that_are_not_valid(void **
     assert_non_null(strstr(page, "aria-label=\"compare_latency\""));
     assert_non_null(strstr(page, "aria-label=\"compare_throughput_2\""));
     assert_non_null(strstr(page, "is broken"));
-    assert_non_null(strstr(page, "1 of 4 runs are not valid"));
+    assert_non_null(strstr(page, "1 of 4 runs is not valid"));
     assert_null(strstr(page, "<script>alert"));
     assert_null(strstr(page, "http://"));
     free(page);

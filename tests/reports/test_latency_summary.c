@@ -36,8 +36,8 @@ static const char *text_of(const struct history *h) {
     static struct buffer text;
     static char name[] = "x";
     struct run_info run = {.run = name, .scenario = name, .target = name, .world = name};
-    json_t *summary = latency_summary(&(struct report_input){&run, h, .main_ns = 10000 * MS});
-    json_object_update_new(summary, json_pack("{s:[], s:s}", "faults", "settings", ""));
+    json_t *summary = latency_summary(&(struct report_input){&run, h, .main_ns = 10000 * MS, .threshold = {50 * MS}});
+    json_object_update_new(summary, json_pack("{s:[], s:s, s:s}", "faults", "settings", "", "verdict", "valid"));
     json_t *summaries = json_pack("{s:[o]}", "runs", summary);
     text.size = 0;
     buffer_printf(&text, "%s", render_text("latency.text", summaries));
@@ -55,8 +55,9 @@ static void expect_first(const struct history *h, const char *start) {
 
 static void the_start_is_left_out_and_rare_percentiles_are_marked(void **state) {
     struct history *h = calm_until(10000);
-    expect_first(h, "x: x on x");
-    expect_says(h, " 480              0     2.00      2.00      2.00*     2.00*     2.00\n");
+    expect_first(h, "x on x in");
+    expect_says(h, "\nno fault  2.00  2.00 ");
+    expect_says(h, "All 480 requests were answered. The p99.9 is 2.00 ms (from few operations)");
     expect_says(h, "leave out the start: 1 operation sent in the first 400 ms");
     history_free(h);
 }
@@ -64,8 +65,8 @@ static void the_start_is_left_out_and_rare_percentiles_are_marked(void **state) 
 static void much_lateness_makes_the_figures_worthless(void **state) {
     struct history *h = calm_until(10000);
     mark_late(h, 10);
-    expect_first(h, "x: x on x");
-    expect_says(h, "may be too high: harrow was late, or nodes waited for a CPU, in 10 of 100 windows");
+    expect_first(h, "x on x in");
+    expect_says(h, "may be too high: harrow was late, or nodes waited for a CPU, in 10 of 100");
     mark_late(h, 11);
     expect_first(h, "The latencies of x are worthless: harrow was late, or nodes waited for a CPU, in 11 of 100");
     history_free(h);
@@ -83,11 +84,12 @@ static void an_outage_at_the_end_is_no_overload_but_is_counted(void **state) {
     struct history *h = calm_until(8000);
     add_read(h, 8000, 8000, 9000, OP_INFO);
     add_read(h, 8020, 9000, 10000, OP_INFO);
-    expect_first(h, "x: x on x");
+    expect_first(h, "x on x in");
     expect_says(h, "2 operations failed or timed out");
     expect_says(h, "About 94 operations were never sent");
-    expect_says(h, " 380             96     2.00      1022+     1937+     2000+     2000+\n");
-    expect_says(h, "A value with + is a lower bound");
+    expect_says(h, "Of 476 requests, 96 got no answer. The p99.9 is at least 2.00 s");
+    expect_says(h, "\nno fault  2.00  (1937) ");
+    expect_says(h, "] This is a lower bound");
     history_free(h);
 }
 
@@ -103,7 +105,7 @@ static void only_an_open_loop_has_unsent_operations(void **state) {
 static void clients_that_never_get_past_the_start_still_have_figures(void **state) {
     struct history *h = history_new();
     for (uint64_t i = 0; i < 500; i++) add_read(h, 2 * i, 20 * i, 20 * i + 20, OP_OK);
-    expect_says(h, "all                      374          4,501 ");
+    expect_says(h, "Of 4,875 requests, 4,501 got no answer");
     history_free(h);
 }
 

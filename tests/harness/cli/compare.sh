@@ -4,6 +4,8 @@
 # Tier: check
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
+# shellcheck source=tests/table.bash
+. "$tree/tests/table.bash"
 
 cat >cut.lua <<'LUA'
 return {
@@ -27,7 +29,7 @@ two=(cut.lua --targets 'raft,epaxos' --seeds 3..4)
 run compare "${two[@]}" -j 1 --out one --verbose
 expect "a comparison of valid runs ends with 0" [ "$status" -eq 0 ]
 expect "its table has a column per target" says "$out" '^ +raft +epaxos$'
-expect "its table counts the runs" says "$out" '^runs +2 valid +2 valid$'
+expect "its table counts the runs" says "$out" '^All 4 runs are valid'
 expect "its table has figures" says "$out" '^committed, ops/s +[0-9.]+'
 expect "only commands are wider than 100 columns" [ -z "$(grep -v '^  harrow ' out.txt | grep -E '^.{101}')" ]
 expect "it says where the page is" says "$out" '^page +one/compare.html$'
@@ -130,12 +132,12 @@ expect_refused "an unknown mutant is refused" 'no mutant "raft/nothing"' \
 expect_refused "a bad scenario is refused" 'no-such' compare no-such --targets raft,epaxos
 expect_refused "a bad setting is refused" 'nothing' compare cut.lua --targets raft,epaxos --set nothing=1
 run compare leader-kill --targets raft,raft:reads=lease,epaxos --seeds 1..4 --time 12 --set clients=100
-expect "settings are compared like targets" says "$out" '^raft:reads=lease has the lowest median latency of reads'
-expect "the answer comes in sentences" says "$out" '^epaxos has the shortest outage under kill'
-expect "the client's timeout does not dominate failover" says "$out" '^failover, median, ms +[345][0-9][0-9] '
-expect "the result fits one screen" [ "$(wc -l <out.txt)" -le 30 ]
+expect_row "settings are compared like targets" 'no fault' 'read p50, ms' '^[0-9.]+ 1\.0[0-9] < [0-9.]+ .*under a lease'
+expect_row "the shortest outage is marked" 'kill, leader' 'longest outage, ms' '^3[0-9]{2} 3[0-9]{2} 0 <'
+expect_row "the client's timeout does not dominate failover" 'kill, leader' 'failover, ms' '^([345][0-9]{2} ){2}'
+expect_row "without a leader, it is only a wait" 'kill, leader' 'failover, ms' 'No node of epaxos reports that it leads'
 run compare cut.lua --targets raft,raft:message_bytes=16000 --seeds 1..4
-expect "noise is called noise" says "$(tr -s ' \n' ' ' <out.txt)" 'No clear winner: [^.]*median latency of writes; '
+expect "noise is called noise" says "$(unwrapped)" '^[^<]*No row has a clear winner'
 expect_refused "too many runs are refused" 'at most' compare cut.lua --targets raft,epaxos --seeds 1..1000000
 expect_refused "JSON and CSV at once are refused" 'one of them' compare "${two[@]}" --json --csv
 touch file
@@ -146,7 +148,7 @@ mkdir full
 if unshare --user --map-root-user --mount true 2>/dev/null; then
     capture unshare --user --map-root-user --mount sh -c 'mount -t tmpfs -o size=8k none full && exec "$@"' sh \
         "$harrow" compare "${two[@]}" --out full
-    expect "a full disk is reported after the figures" says "$out" '^write p50, ms'
+    expect "a full disk is reported after the figures" says "$out" '^  write p50, ms'
     expect "with the file and the reason" says "$err" 'cannot write full/compare\.[a-z]+: No space left'
     expect "and ends with 255" [ "$status" -eq 255 ]
 else

@@ -16,7 +16,7 @@ if can "two worlds" 'limits|local|network|libpcap'; then
     echo 'return { nodes = 3, time = 2, workload = register { clients = 1, rate = 10 } }' >short.lua
     run compare short.lua --targets raft --worlds sim,local --seeds 1..1 --set latency=0.01 --out page
     holds() { jq -e "$1" page/compare.json >/dev/null; }
-    expect_says "the terminal has both medians and their ratio" "$out" '^raft +latency p50, ms( +[0-9.]+){3}'
+    expect_says "the terminal has both medians and their ratio" "$out" '^  latency p50, ms( +[0-9.]+){3}'
     expect "a target has a column for each world" \
         holds '[.targets[] | .name, .world] == ["raft@sim", "sim", "raft@local", "local"]'
     expect "only the run in real time is stored" holds '[.targets[].runs[0] | has("run")] == [false, true]'

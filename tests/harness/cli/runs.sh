@@ -86,7 +86,7 @@ LUA
 run run slow.lua --seed 8
 folder=$(folder_of 8)
 run report --latency last
-expect_says "a latency report prints its figures" "$out" '^read in near +[0-9,]+ +0 +20\.0 '
+expect_says "a latency report prints its figures" "$out" '^whole run, clients in near +20\.0 '
 median() { awk -F , -v key="$1" '$2 " " $7 " " $8 == key { print $11 }' "$folder/latency/latency.csv"; }
 expect "latency is reported by region, before a fault" [ "$(median 'before read near')" = 20.000000 ]
 expect_says "and after it" "$(median 'after read far')" '^4[0-9]\.'
@@ -112,16 +112,16 @@ echo 'return { nodes = 3, time = 8, workload = register { rate = 200, clients = 
 run run follower.lua --seed 1 --set try_timeout=0.2 --no-report
 run report --latency last --verbose --plots
 expect_status "--plots is still accepted" 0
-expect_says "a latency report names the settings" "$out" 'seed 1, with --set try_timeout=0.2$'
-expect_says "and each fault" "$out" '^4.0 s  n[1-3] killed( +[0-9.]+[*+]*){3}$'
-expect_none "a fault that moved nothing has no failover" "$(grep '^failover' out.txt || true)"
+expect_says "a latency report names the settings" "$out" 'seed 1, with --set try_timeout=0.2: valid$'
+expect_says "and each fault" "$out" '^4.0 s  n[1-3] killed( +[0-9.]+){3}$'
+expect_none "a fault that moved nothing has no failover" "$(grep -i failover out.txt || true)"
 expect_says "the page has the load and the run's command" "$(tr -d '\n' <"$(sed -n 's/^report  *//p' out.txt)")" \
     '200 ops/s.*harrow run follower.lua [^<]*try_timeout=0.2.*n[1-3] killed'
 run run follower.lua --seed 1 --without kill --no-report
 run report --latency last --verbose
 expect_says "a fault that was left out is marked" "$out" '^4.0 s .*\(no effect\)'
 expect_none "and has no failover, nor any blame" \
-    "$(grep -ho '^failover\|with the highest p99' out.txt "$(sed -n 's/^report  *//p' out.txt)" || true)"
+    "$(grep -hio '^failover\| failover$\|with the highest p99' out.txt "$(sed -n 's/^report  *//p' out.txt)" || true)"
 sed 's/sleep(4)/sleep(0.01)/' follower.lua >early.lua
 run run early.lua --seed 1 --no-report
 run report --latency last --verbose

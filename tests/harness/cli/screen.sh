@@ -1,8 +1,11 @@
 #!/usr/bin/env bash
-# Outside CI, results fit a screen of 30 lines and 120 columns even in a pipe. Errors suggest the nearest name.
+# Outside CI, the results of runs fit a screen of 30 lines and 120 columns even in a pipe. Tables are as long as they
+# need to be. Errors suggest the nearest name.
 # Tier: ci
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
+# shellcheck source=tests/table.bash
+. "$tree/tests/table.bash"
 unset CI
 
 expect_one_screen() { # WHAT STATUS ARGUMENTS...
@@ -22,7 +25,6 @@ expect_one_screen "the next command" 0 "${next[@]}"
 shown=$(grep -cE '^(=>|  ) +[0-9.]+ s  ' out.txt)
 more=$(sed -n 's/.* have \([0-9]*\) more steps.*/\1/p' out.txt)
 expect_same "it counts the steps that it leaves out" $((shown + more)) "$(jq '.steps | length' elsewhere/*/expl*.json)"
-expect_one_screen "a latency report" 0 report --latency last --out elsewhere
 
 run run "${stale[@]}" --verbose
 expect_said "--verbose prints the whole result" 1 '^  recovers +valid' 'No other operation can follow'
@@ -57,17 +59,15 @@ return {
 }
 END
 run run faults.lua --seed 1 --no-report
-expect_one_screen "the latencies of a valid run" 0 report --latency last
+run report --latency last
 expect "faults are named above the charts" grep -q 'class="fault-name"[^>]* y="-5"' store/faults-*/latency/*.html
 expect_one_screen "an outage" 1 run faults.lua --seed 1 --set election_timeout=2 --no-report
-expect_one_screen "a comparison" 0 compare faults.lua --targets raft,epaxos --seeds 1..4
-expect_says "its caveats come before the table" "$(sed '/^runs /q' out.txt)" '^Not ranked'
-expect_said "it keeps the rows that have a winner" 0 '^epaxos .* shortest outage .* kill' '^kill: longest outage'
-expect_said "it counts the rows that it leaves out" 0 'without [0-9]+ rows? that did not fit'
-expect_one_screen "an unfair comparison" 1 compare faults.lua --targets raft:election_timeout=2,epaxos --seeds 1..6
-expect_said "it shows one run, and counts the others" 1 'seed [0-9]: invalid: majority_serves' '^  and [0-9] more'
+run compare faults.lua --targets raft:election_timeout=2,epaxos --seeds 1..2
+expect_said "a missed limit has its count and one run" 1 'missed in 2 of 2 runs of raft:' '^The first run that did not'
+run compare faults.lua --targets raft,epaxos --seeds 1..3 --time 1
+expect_said "an unfair comparison shows one run of each target" 1 'raft, seed 1: unknown' '^  and 4 more runs'
 run compare leader-kill --targets raft,epaxos --seeds 1..2
-expect_said "the next command has enough seeds" 0 'at least 4 seeds' '^  harrow compare .* --seeds 1..4 --set clients='
+expect_said "the next command has enough seeds" 0 'takes 4 seeds' '^  harrow compare .* --seeds 1..4 --set clients='
 
 run hunt calm --seeds 1..2 --time 10
 expect_said "a hunt without faults says so" 0 '^note     no run had a fault'

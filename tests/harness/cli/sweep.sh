@@ -4,8 +4,9 @@
 # Tier: ci
 # shellcheck source=tests/program.bash disable=SC2317
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
+# shellcheck source=tests/table.bash
+. "$tree/tests/table.bash"
 
-unwrapped() { tr -s ' \n' ' ' <out.txt; }
 sweep() { run compare "$@"; }
 # median FILE VALUE METRIC: from the CSV of a sweep of one parameter on one target
 median() { awk -F, -v v="$2" -v m="$3" '$3 == v && $5 == m && !$6 {print $9}' "$1"; }
@@ -42,23 +43,23 @@ return {
 LUA
 sweep queue.lua --targets raft --seeds 1..2 --sweep rate=100,500,2000,4000 --set clients=50 --time 4 --out queue -v
 expect "overload is no unfair comparison" [ "$status" -eq 0 ]
-expect "the runs that missed the limit are counted" says "$out" '^note +4 runs missed'
+expect "the runs that missed the limit are counted" says "$out" '^4 of 8 runs did not meet a limit'
 expect "the knee is the last point below the capacity" says "$out" '^raft: knee at (4[5-9]|5[0-4])[0-9] ops/s.* ops/s\.'
 expect "the CPU is named as the limit" says "$(unwrapped)" 'limited by a CPU, which is 100 % busy'
-expect "the table marks overload" says "$out" '^ *4000 +[0-9]+#$'
-expect "and nothing else" says "$out" '^ +500 +[0-9]+$'
+expect_row "the table marks overload" 'no fault' 4000 '^[0-9]+ \([0-9]+\) \([0-9]+\) .*fell behind the rate'
+expect_row "and nothing else" 'no fault' 500 '^[0-9. %]+ knee'
 expect "the throughput under overload is the capacity" between "$(median queue/compare.csv 4000 throughput)" 950 1010
 # The clients send for 2.8 s, and only get to the operations that were due in the first quarter of that time.
 expect "the latency includes operations that were never sent" \
     between "$(median queue/compare.csv 4000 latency_p99)" 1900 2200
 expect "JSON marks it as a lower bound" [ "$(jq '.points[3].targets[0].figures[]
     | select(.metric == "latency_p99" and .operation == null).marks' queue/compare.json)" = '"+"' ]
-expect_none "no value has two marks" "$(grep -E '[0-9][+^~*#!]{2}' out.txt || true)"
 expect "the scenario's own costs stay" [ -z "$(grep -F costs=measured out.txt)" ]
 expect "the page repeats the command" grep -q -- "--set clients=50 --sweep '\?rate=100,500,2000,4000" queue/compare.html
 expect "JSON has the knee" grep -q '"highest_throughput"' queue/compare.json
 if command -v gnuplot >/dev/null; then
     expect "no plot is missing" [ -z "$(grep 'are missing' out.txt)" ]
+    expect "outages are saved even if the scenario's limit leaves none" [ -s queue/sweep_longest_outage.dat ]
     expect "one point is the knee" [ "$(grep -c ' 0 1$' queue/sweep_latency_p50_throughput.dat)" -eq 1 ]
     rm queue/sweep_latency_p99.svg
     (cd queue && gnuplot sweep_latency_p99.gp)
@@ -83,7 +84,7 @@ sweep tiny.lua --targets raft --seeds 1 --set nodes=3 --set sync=0.2 --set clien
 expect_same "and so is a slow disk" "$(jq -r '.curves[0].limit' out.txt)" disk
 sweep calm --targets raft --seeds 1 --set nodes=3 --sweep rate=2000,100000
 expect "a sweep of the rate adds the preset, and says so" says "$out" 'the preset costs=measured'
-expect "with it, the highest rate is too much" says "$out" '^ *100000 +[0-9]+#$'
+expect_row "with it, the highest rate is too much" 'no fault' 100000 'fell behind the rate'
 
 sweep calm --targets raft --seeds 1 --set nodes=1 --time 3 --sweep clients=1,4 --csv
 expect "a sweep of the clients closes the loop" between "$(median out.txt 4 throughput)" 1000 10000
@@ -105,13 +106,8 @@ expect "read_share=0 has only updates, and 1 only reads" \
 sweep calm --targets epaxos --seeds 1 --time 6 --set rate=400 --sweep conflict=0,1 --csv
 expect "without conflicts, commands take the fast path" between "$(median out.txt 0 fast_path)" 97 100
 expect "with conflicts, many do not" between "$(median out.txt 1 fast_path)" 0 90
-sweep calm --targets raft --seeds 1 --time 4 --set min_ops=1 --sweep latency=0.001,0.02 --out far
-expect "a sweep names the figure that changes most" says "$(unwrapped)" \
-    'The (median latency of (read|write)s|p99) changes most with latency\.'
-expect "and so does its page" grep -q '<h1>The [a-z0-9 ]* changes most with latency</h1>' far/compare.html
 sweep calm --targets chain,raft --seeds 1..4 --time 6 --set min_ops=1 --set read_share=0 --sweep latency=0.001,0.02
-expect "it names the winner, and the figure of each target" says "$(unwrapped)" \
-    'raft has the lowest .* with every latency\. .*=0.02, it is [0-9.]+ ms for raft and [0-9.]+ ms for chain'
+expect_row "each value has its own winner" 'no fault' 'write p50, ms' '^12\.[0-9] 4\.[0-9]+ < 14[0-9] 8[0-9.]+ <'
 sweep leader-isolation --targets raft --seeds 1..3 --set extra_reads=false --sweep pinned=false,true --out new/folder
 expect "a warning names the values that it is about" says "${out//$'\n'/ }" 'no client .*runs of raft at pinned=false;'
 expect "--out creates its parents" [ -s new/folder/compare.html ]
@@ -120,7 +116,8 @@ await pgrep -P $! >/dev/null
 kill -TERM $!
 wait $! || true
 expect "an interrupted comparison says so" grep -q 'Interrupted after [0-9]* of 1,400 runs' stopped/compare.html
-expect_says "its missing runs are not called broken" "$(cat out.txt)" '^runs +(([0-9]+ valid, )?[0-9]+ not run *){2}$'
+expect_says "also in the terminal" "$(cat out.txt)" '^Interrupted after [0-9]+ of 1,400 runs'
+expect_none "its missing runs count for nothing" "$(grep -E 'not valid|of 700 seeds|^deadline|error' out.txt || true)"
 
 cat >wrong.lua <<'LUA'
 return {
@@ -134,6 +131,12 @@ expect "a failed check that is no limit on speed makes a sweep unfair" says "$ou
 expect "and ends it with 1" [ "$status" -eq 1 ]
 sweep calm --targets raft --seeds 1 --time 3 --sweep rate=20,40
 expect "so do too few operations without overload" says "$out" '^NOT A FAIR COMPARISON: 2 of 2'
+
+echo 'return { nodes = 1, time = 1, workload = register {}, nemesis = function() error("boom") end }' >broken.lua
+sweep broken.lua --targets raft --seeds 1 --sweep rate=20,40 --sweep nodes=1,3 --out broken
+expect_said "runs that break have no table, but their reason" 254 'No run has metrics' 'no run: broken.lua:1: boom'
+sweep "${quick[@]}" --set min_ops=0 --set rate=0.001 --sweep x=1..7
+expect_said "runs without operations can be swept" 0 '^All 7 runs are valid'
 
 while IFS='|' read -r pattern words; do
     read -ra arguments <<<"$words"

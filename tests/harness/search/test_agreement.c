@@ -13,7 +13,8 @@
 
 enum { COLUMNS = 6 };
 
-/* The targets a, b and c have one run in each world, whose only figure is the failover. */
+/* The targets a, b and c have one run in each world, whose only figure is the failover. Returns what the
+ * conclusions say about the worlds. */
 static const char *conclude(const double failovers_ms[COLUMNS], json_t **agreement) {
     static const char *const names[] = {"a", "b", "c"};
     static struct measured measured[COLUMNS];
@@ -32,8 +33,10 @@ static const char *conclude(const double failovers_ms[COLUMNS], json_t **agreeme
     k.comparison = (struct comparison){.world = k.worlds, .targets = k.targets, .targets_count = COLUMNS};
     json_t *root = compare_json(&k, false), *lines = json_object_get(root, "conclusions");
     const char *text = "";
-    for (size_t i = 0; i < json_array_size(lines); i++)
-        text = text_printf("%s%s\n", text, json_string_value(json_array_get(lines, i)));
+    for (size_t i = 0; i < json_array_size(lines); i++) {
+        const char *line = json_string_value(json_array_get(lines, i));
+        if (strstr(line, "world")) text = text_printf("%s%s\n", text, line);
+    }
     if (agreement) *agreement = json_incref(json_object_get(root, "agreement"));
     json_decref(root);
     return text;

@@ -51,7 +51,7 @@ END
     expect_none "etcd's connection to itself is joined directly, and sends no data in packets" \
         "$(grep -m 3 -E ' (n[0-9]):[0-9]+ sends to \1:[0-9]+: [0-9]+ bytes' store/kill-*/trace.txt 2>&1)"
     run compare kill.lua --targets raft,etcd --seeds 7 --out compared
-    expect_said "etcd can be compared with a bundled protocol" 0 '^runs +1 valid +1 valid'
+    expect_said "etcd can be compared with a bundled protocol" 0 '^All 2 runs are valid'
     cat >brief.lua <<'END'
 return { nodes = 1, time = 1, min_ops = 1, workload = jobs { visible_after = 0.1 }, operations = {
   { at = 0.5, client = 1, f = "enqueue", key = "queue", value = 1 },

@@ -64,7 +64,7 @@ expect "half the bandwidth halves the throughput" between "$(ratio bandwidth 100
 
 # Without batches, a write on five nodes takes at least eight messages.
 for target in raft multipaxos vr zab chain; do
-    run compare saturation --targets "$target,epaxos" --seeds 1..1 --time 0.35
+    run compare saturation --targets "$target,epaxos" --seeds 1..1 --time 0.35 --verbose
     expect_says "at full load, the writes of $target share messages" "$out" '^messages per operation +0\.'
 done
 
