@@ -98,7 +98,7 @@ function terminal.main_problems(root)
     local by_target = list.groups(list.flat { invalid, failed }, function(run) return run.target end)
     return list.slice(list.pluck(by_target, 1), 1, FAILED_ON_SCREEN)
   end
-  return problems_text(root, choose, function(line) return (text.wrap(line):gsub("\n", "\n  ")) end)
+  return problems_text(root, choose, text.wrap)
 end
 
 -- A number is no formula, so only texts need protection.
