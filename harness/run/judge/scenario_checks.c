@@ -374,7 +374,7 @@ static void name_cause(const struct history *h, const struct scenario_check *k, 
 }
 
 static void note_unreachable_limit(const struct judge *j, uint64_t limit_ns, struct check_result *out) {
-    if (j->tolerates_slowness) return; /* a sweep chooses the length of its runs */
+    if (j->tolerates_slowness && !j->facts->nemeses.log.nemeses_count) return; /* a sweep shortens such runs */
     if (!limit_ns || limit_ns < j->facts->setup.time_ns || out->verdict == VERDICT_INVALID) return;
     result_note(out, NOTE_UNREACHABLE_LIMIT,
                 "a run of %g s cannot exceed a limit of %g seconds; write %g if you meant milliseconds",
