@@ -190,7 +190,7 @@ local function block_notes(block, sides)
   return list.present {
     is_fault(block) and describe_rare(requests, sides, "this fault"),
     is_fault(block) and spared[1] and ("No run %s had this fault."):format(text.list(list.pluck(spared, "of"))),
-    without[1] and ("For %s, this is the fault on any node, since no leader is known."):format(
+    without[1] and ("No leader of %s is known, so its values cover all faults of this kind."):format(
       text.list(list.map(without, full_name))),
   }
 end
