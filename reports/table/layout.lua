@@ -147,7 +147,7 @@ local function cell_of(side, row)
   return {
     text = figure.number(f.median, f), value = f.median, colour = side.colour, notes = { own and own.note },
     is_doubted = own ~= nil, is_bad = (f.missed or 0) > 0, limit = f.limit,
-    is_best = ranking and ranking.worse[1] and list.has(ranking.best, side),
+    is_best = ranking and ranking.worse[1] and list.has(list.pluck(ranking.best, "table"), side.table),
     range = f.min ~= f.max and figure.number(f.min, f) .. ".." .. figure.number(f.max, f),
   }
 end
