@@ -95,7 +95,9 @@ static void add_block(json_t *column, const struct measured *m, const struct res
     add_metric(&at, MEASURE_FAILOVER_MEDIAN, b->failover_ms);
     if (b->is_surge) {
         add_metric(&at, MEASURE_SURGE_GOODPUT, m->values[MEASURE_SURGE_GOODPUT]);
-        add_metric(&at, MEASURE_SURGE_RECOVERY, m->values[MEASURE_SURGE_RECOVERY]);
+        double ms = m->values[MEASURE_SURGE_RECOVERY]; /* shares the column of a fault's recovery */
+        add_cell(&at, "recovery", compare_row_of(MEASURE_SURGE_RECOVERY), ms,
+                 marks_of_metric(MEASURE_SURGE_RECOVERY, ms, at.effects, m));
         return;
     }
     add_metric(&at, MEASURE_THROUGHPUT, b->throughput);
