@@ -194,9 +194,12 @@ static void recover(struct work *w, struct span calm) {
  *|   10 ms count as simultaneous with it.
  *| - When the last active fault ends, its block goes on while the system *recovers*: up to the last slow request that
  *|   was due less than 1 s after that end or after the previous slow request. A request is *slow* if its latency
- *|   exceeds both the default that the `normal-duration` gives, and the longest latency before the first fault.
+ *|   exceeds both the default that the `normal-duration` gives, and the longest latency between the warm-up and the
+ *|   first fault.
  *| - Requests that were due within that latency of the next fault or of the end do not count as slow or fast. If the
- *|   last one before them was slow, and due in the last second, the block lasts until then.
+ *|   last one before them was slow, and due within 1 s of that fault or end, the block lasts until then.
+ *| - A block's throughput is the number of answers during its time, divided by that time. In an open loop, it counts
+ *|   no more answers than the block has requests that were due after the warm-up.
  *| - A block has the longest of its recoveries, the median of its failovers, and the longest `outage` that overlaps it.
  *|   The first normal duration of an outage does not count for that, and "no fault" has only outages of its own.
  *| - A latency report gives each fault a block of its own, if the run has at most 11.

@@ -147,7 +147,7 @@ static void measure_outages_in_faults(const struct work *w, struct service_level
  *| longest.
  *|
  *| It ends when the first request is due that is served in time, like 90 % of the requests in the second from then.
- *| That second is extended to at least ten requests. The recovery must last: no later second may fall below 50 %.
+ *| That second is extended to at least ten requests. The recovery must last: no later whole second may fall below 50 %.
  *| harrow looks until the next fault or surge begins, or the main phase ends. Without a recovery by then,
  *| the value is the time until then, and is marked `+`. */
 
