@@ -8,6 +8,9 @@ MIXES = ["read = 1, write = 1", "read = 4, write = 1", "read = 2, write = 2, cas
 FAULTS = ['process.kill("leader")', 'process.kill("leader")', 'process.pause("leader")', 'partition.isolate("leader")',
           'disk.power_loss("leader")', 'process.kill("follower")', "network.loss { p = 0.1 }",
           'network.delay { nodes = "leader", by = 0.03, jitter = 0 }']
+KILLS = ['process.kill("leader")', 'process.kill("follower")']
+BACKGROUND = ["network.loss { p = 0.05 }", "network.delay { by = 0.01 }", 'disk.slow("followers", { by = 0.04 })',
+              'disk.slow("leader", { by = 0.04 })']
 SWEEPS = ["nodes=3,5", "sync=0.001,0.02", "conflict=0,1", "keys=8,9", "clients=3,9"]
 # Slow CPUs, links and disks saturate at a few hundred operations per second, which keeps the runs small.
 LOAD_SWEEPS = [
@@ -24,7 +27,7 @@ LOAD_SWEEPS = [
 
 
 class Case:
-    """Each case has a comparison. One in four also has a latency report, and one in five a sweep."""
+    """Each case has a comparison and a latency report. One in four has limits, and one in five a sweep."""
 
     def __init__(self, seed):
         draw = self.draw = random.Random(seed)
@@ -60,6 +63,20 @@ class Case:
         self.extra = ""
         if seed % 8 == 3 and not self.sweep:
             self.draw_surge()
+        self.second_nemesis = ""
+        if seed % 7 < 3:
+            self.draw_overlaps()
+
+    def draw_overlaps(self):
+        """Faults of the second nemesis may begin together with others, or just after them."""
+        draw = self.draw
+        if draw.random() < 0.5:
+            self.faults.insert(draw.randint(0, len(self.faults)), (draw.choice([0.5, 1]), draw.choice(KILLS), 0.001))
+            self.time += 1
+        self.second_nemesis = (f"sleep({draw.choice([2, 2.5, 2.504, 3.2])}); "
+                               f"cluster:during({draw.choice(BACKGROUND)}, {draw.choice([0.7, 1.3, 2.5])})")
+        if not self.extra and not self.sweep and "rate" in self.load and draw.random() < 0.4:
+            self.extra = f"surge = {{ from = {draw.choice([2.2, 4])}, to = 5, factor = 3 }},"
 
     def draw_surge(self):
         """The CPUs serve 100 to 250 writes per second."""
@@ -78,7 +95,9 @@ class Case:
     def scenario(self, checks=()):
         steps = "".join(f"    sleep({pause}); cluster:during({fault}, {length})\n"
                         for pause, fault, length in self.faults)
-        nemesis = f"  nemesis = function(cluster)\n    sleep(1.5)\n{steps}  end,\n" if steps else ""
+        bodies = [steps and f"    sleep(1.5)\n{steps}", self.second_nemesis and f"    {self.second_nemesis}\n"]
+        functions = ", ".join(f"function(cluster)\n{body}  end" for body in bodies if body)
+        nemesis = f"  nemesis = {{ {functions} }},\n" if functions else ""
         return f"""return {{
   doc = "A drawn scenario.", nodes = {self.nodes}, time = {self.time}, min_ops = {self.min_ops},
   workload = register {{ {self.keys}, {self.load} }},
@@ -105,3 +124,4 @@ class EtcdCase(Case):
         self.network = self.draw_regions() if self.regions else self.network
         self.load = f"clients = {self.draw.choice([6, 60])}, rate = 15"
         self.faults, self.time = [(1.5, kind, 3) for _, kind, _ in self.faults[:1]], 7
+        self.second_nemesis = ""

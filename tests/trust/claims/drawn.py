@@ -7,61 +7,81 @@ import tempfile
 import traceback
 
 import cases
-import compare_sentences
-import latency_sentences
-import reading
-import sweep_sentences
-import tradeoffs_sentences
-from comparison import with_clients
+import cells
+import latency_report
+import sweep
+import tables
+from comparison import Comparison, check_bars, check_fault_charts, check_metrics, read_json, with_clients
+from history import on_wide_terminal
+from reading import Page, counts
 
 FINDINGS_SHOWN_MAX = 8
 
 
-def passes(what, files, check, *arguments):
-    """Runs a check in a new directory with these files."""
+def check_comparison(*arguments):
+    output = on_wide_terminal("compare", *arguments, "--out", "compare")
+    c, page = Comparison(read_json("compare/compare.json")), Page("compare/compare.html").root
+    sides = [tables.Side(c, name, overloaded=sweep.is_overloaded(c, name)) for name in c.names]
+    for side in sides:
+        side.rivals = sides
+        yield from cells.check(side.table, side.runs)
+    yield from tables.check(page, output, sides)
+    yield from tables.check_conclusions(page, c.json["conclusions"], sides)
+    yield from check_metrics(c)
+    yield from check_bars(page, c)
+    yield from check_fault_charts(c, "compare")
+
+
+def check_tradeoffs():
+    """The runs are too large to repeat, so the truth is the JSON of each run."""
+    output = on_wide_terminal("tradeoffs", "--targets", "raft,epaxos", "--out", "tradeoffs", "-j1")
+    study = read_json("tradeoffs/tradeoffs.json")
+    table = next(next(Page("tradeoffs/tradeoffs.html").root.all("#glance")).all("table"))
+    evidence = [e for question in study["questions"] for e in question["evidence"]]
+    for e, (_, label, _, shown) in zip(evidence, tables.rows_of(table), strict=True):
+        c = Comparison(study["comparisons"][e["comparison"]], repeats=False)
+        yield from tables.check_evidence(c, e["metric"], dict(zip(tables.heads_of(table), shown, strict=True)))
+        if not label.startswith(e["label"]):
+            yield f"the row {label} stands for {e}"
+    yield from tables.check_terminal(table, output)
+
+
+def passes(what, scenario, check, *arguments):
+    """Runs a check in a new directory, in which case.lua has the scenario."""
     with tempfile.TemporaryDirectory(dir=os.getcwd()) as directory, contextlib.chdir(directory):
         with_clients.cache_clear()
-        for name, text in files.items():
-            pathlib.Path(name).write_text(text)
+        pathlib.Path("case.lua").write_text(scenario)
         try:
-            wrong = list(dict.fromkeys(line.rstrip(". ") for line in check(*arguments)))[:FINDINGS_SHOWN_MAX]
+            wrong = list(dict.fromkeys(check(*arguments)))[:FINDINGS_SHOWN_MAX]
         except Exception:  # output that the test cannot read fails only this case
             wrong = traceback.format_exc().splitlines()
-    print("not ok" if wrong else "ok", what, "says only what is true")
+    print("not ok" if wrong else "ok", what, "shows only what is true")
     if wrong:
-        for line in [*wrong, "arguments: " + " ".join(map(str, arguments)), *"".join(files.values()).splitlines()]:
+        for line in [*wrong, "arguments: " + " ".join(map(str, arguments)), *scenario.splitlines()]:
             print("   ", line)
     return not wrong
 
 
 def check_case(seed):
     case = cases.Case(seed)
-    common = ["case.lua", "-j1", "--seeds", case.seeds, "--targets"]
-    yield passes(f"comparison {seed}", {"case.lua": case.scenario()}, compare_sentences.check,
-                 *common, ",".join(case.targets))
-    if case.limits:
-        yield passes(f"latency report {seed}", {"limits.lua": case.scenario(case.limits)}, latency_sentences.check,
-                     case.targets, seed)
+    common, scenario = ["case.lua", "-j1", "--seeds", case.seeds, "--targets"], case.scenario(case.limits)
+    yield passes(f"comparison {seed}", scenario, check_comparison, *common, ",".join(case.targets))
+    yield passes(f"latency report {seed}", scenario, latency_report.check, case.targets[0], seed, bool(case.limits))
     if case.sweep:
-        yield passes(f"sweep {seed}", {"case.lua": case.calm_scenario() if case.sweeps_load else case.scenario()},
-                     sweep_sentences.check, *common, ",".join(case.targets[-2:]), "--sweep", *case.sweep.split())
+        # A single target is ranked against itself. Its points have no command of their own to try more clients with.
+        is_alone = seed % 3 == 1 and not case.sweeps_load and "clients" not in case.sweep and "120" in case.load
+        targets = case.targets[-1 if is_alone else -2:]
+        yield passes(f"sweep {seed}", case.calm_scenario() if case.sweeps_load else scenario, sweep.check,
+                     *common, ",".join(targets), "--sweep", *case.sweep.split())
 
 
 def main(first, last=None):
     if first == "tradeoffs":
-        table = tradeoffs_sentences.SENTENCES
-        results = [passes("tradeoffs", {}, tradeoffs_sentences.check)]
+        results = [passes("tradeoffs", "", check_tradeoffs)]
     else:
-        table = sweep_sentences.SENTENCES | compare_sentences.SENTENCES | latency_sentences.SENTENCES
         results = [result for seed in range(int(first), int(last) + 1) for result in check_case(seed)]
-
-    can_fail = set(reading.falsified) == {"rejected"}
-    print("ok" if can_fail else "not ok", f"all {reading.falsified.total()} falsified sentences are rejected")
-    print(f"    {reading.uses.total()} sentences matched {len(reading.uses)} of {len(table)} patterns")
-    for pattern, predicate in table.items():
-        if not reading.uses[pattern] and predicate not in (reading.constant, reading.undrawn):
-            print("    not exercised:", pattern)
-    return can_fail and all(results)
+    print("   ", ", ".join(f"{what}: {count}" for what, count in sorted(counts.items())))
+    return all(results)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Each sentence of a comparison, a sweep, a latency report and `harrow tradeoffs` is true of the runs behind it.
-# The files *_sentences.py list the sentences, and history.py computes the truth from the manual and the stored runs.
+# Each cell of a comparison, a sweep and a latency report agrees with blocks.sql, which computes it from the stored
+# runs, and the blocks add up to all requests. Terminals and pages show those cells, with true marks and sentences.
 # `drawn.sh FIRST LAST` runs the cases of these seeds, and `drawn.sh tradeoffs` checks that command.
 # Tier: ci
 # Tier: ci regression 243356265 243356265
@@ -11,7 +11,7 @@
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
-[ $# -gt 0 ] || set -- "$(first_seed)" "$(last_seed 42)"
+[ $# -gt 0 ] || set -- "$(first_seed)" "$(last_seed 36)"
 # Drawing would take most of the time. harrow writes the pages and the data of their charts even if gnuplot fails.
 mkdir stubs
 printf '#!/bin/sh\nexit 1\n' >stubs/gnuplot

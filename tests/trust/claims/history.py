@@ -11,13 +11,16 @@ import functools
 import itertools
 import json
 import math
+import os
 import pathlib
+import re
 import shlex
 import sqlite3
 import statistics
 import subprocess
 import sys
 import tempfile
+import termios
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 import service_reference  # noqa: E402
@@ -32,6 +35,20 @@ def harrow(*arguments):
     done = subprocess.run([sys.argv[1], *map(str, arguments)], capture_output=True, text=True)
     assert done.returncode in (0, 1, 2), f"harrow {arguments} ended with {done.returncode}: {done.stderr}"
     return done.stdout
+
+
+def on_wide_terminal(*arguments):
+    """Returns what a command prints if no table or sentence needs to be wrapped."""
+    screen, terminal = os.openpty()
+    termios.tcsetwinsize(terminal, (50, 1000))
+    output = b""
+    with subprocess.Popen([sys.argv[1], *map(str, arguments)], stdout=terminal, stderr=subprocess.DEVNULL) as process:
+        os.close(terminal)
+        with open(screen, "rb", buffering=0) as file, contextlib.suppress(OSError):  # Linux ends it with EIO
+            while data := file.read(65536):
+                output += data
+    assert process.returncode in (0, 1, 2), f"harrow {arguments} ended with {process.returncode}"
+    return re.sub(r"\x1b\[[\d;?]*\w|\r", "", output.decode())
 
 
 def repeat(command):
@@ -114,12 +131,18 @@ class Run:
                 cursor = db.execute(f"select * from {name} where {key} = {number}")
                 return list(map(row_type(cursor.description)._make, cursor))
 
+            self.database = sqlite3.connect(":memory:")
+            db.backup(self.database)
             self.row, = table("runs", "id")
             self.options = json.loads(self.row.options_json)
             self.regions = self.options.get("regions") or []
+            self.homes = [r["name"] for r in self.regions for _ in range(r["clients"])] or [None]
+            self.surges = [(round(s["from"] * S), round(s["to"] * S))
+                           for s in self.options.get("load", {}).get("surges", [])]
             self.end = self.options["time_ns"] or round(self.options["parameters"]["time"] * S)
             self.faults, self.samples, self.checks = table("faults"), table("samples"), table("checks")
-            self.fields = {c.name: json.loads(row.fields_json) for c, row in zip(self.checks, table("check_fields"))}
+            self.check_fields = [json.loads(row.fields_json) for row in table("check_fields")]
+            self.fields = {c.name: fields for c, fields in zip(self.checks, self.check_fields)}
             self.measured = {name: fields["measured"] for name, fields in self.fields.items()}
             self.parts = {row.op: row for row in table("latency_parts")}
             self.closed_loop = bool(table("loads")[0].closed_loop)
@@ -136,7 +159,7 @@ class Run:
                 r.behind_timeout += max(0, min(r.due + r.latency, real) - max(r.due, possible))
 
     def read_requests(self, table):
-        homes = [r["name"] for r in self.regions for _ in range(r["clients"])] or [None]
+        homes = self.homes
         extra = {row.op for row in table("extra_reads")}
         mismatches = {row.op for row in table("error_kinds") if row.kind == MISMATCH}
         tries = collections.defaultdict(list)
@@ -250,14 +273,16 @@ class Run:
 
     @functools.cached_property
     def normal_durations(self):
-        surges = [round(s["from"] * S) for s in self.options.get("load", {}).get("surges", [])]
-        calm_until = min([self.end, *surges, *(f.start_ns for f in self.faults)])
+        calm_until = min([self.end, *(start for start, _ in self.surges), *(f.start_ns for f in self.faults)])
         return service_reference.normal_durations(self.requests, calm_until)
 
     @functools.cached_property
+    def default_threshold(self):
+        return service_reference.default_threshold_ms(max(self.normal_durations.values(), default=0) / MS) * MS
+
+    @property
     def own_threshold(self):
-        normal_ms = max(self.normal_durations.values(), default=0) / MS
-        return self.options.get("late_after_ns") or service_reference.default_threshold_ms(normal_ms) * MS
+        return self.options.get("late_after_ns") or self.options.get("latency_limit_ns") or self.default_threshold
 
     @functools.cached_property
     def service(self):
@@ -271,6 +296,9 @@ class Run:
         """Runs that are shown together share the highest of their own thresholds."""
         self.threshold = ns
         vars(self).pop("metrics", None)
+
+    def outages(self, region=None):
+        return self.service.outages(self.threshold, region)
 
     def availability(self, region=None):
         return self.service.availability(self.threshold, region)

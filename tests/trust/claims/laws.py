@@ -1,6 +1,6 @@
 """laws.py HARROW bundled|etcd FIRST LAST checks these laws on a drawn comparison for each seed:
 
-- The order of the targets changes no winner.
+- The order of the targets changes no winner. A winner is a marked cell of the table.
 - A part never exceeds its whole, and one name has one value on the page and in the terminal.
 - A command that harrow advises runs, and removes the doubt.
 - A target has no winner against itself.
@@ -18,15 +18,14 @@ import shlex
 import sys
 
 import cases
+import tables
 from comparison import cards, read_json
-from history import harrow
-from reading import NAME, Page, split, terminal
+from history import harrow, on_wide_terminal
+from reading import Page, split
 
 CLIENTS_MAX = 4096
 FALSE_ALARMS = 1e-4  # of this whole test
 ADVICE_STEPS_MAX = 3  # opening a loop or adding clients can reveal that a timeout matters, too
-CLAIM = re.compile(r"(.+?) ha(?:s|ve) the \w+ (.+?): .*?, against (.*?)\.(?: |$)")
-DOUBTS = "because (?:there are too few clients|a closed loop|the clients' timeout sets the value: .* under )"
 SAME_NAMES = {"writes at their median": "write p50, ms", "reads at their median": "read p50, ms",
               "all operations at the median": "latency p50, ms", "all operations at the p99": "latency p99, ms"}
 WHOLES = {"fault_outage": "longest_outage", "failover_median": "failover_max", "time_cpu": "time_queue",
@@ -45,34 +44,43 @@ def result_of(arguments):
 
 
 def wins(result):
-    """Returns (topic, winner, loser) for each pair that a conclusion names."""
-    claims = map(CLAIM.match, result["conclusions"])
-    return {(m[2], *pair) for m in claims if m for pair in itertools.product(split(m[1]), re.findall(NAME, m[3]))}
+    """Returns (row, winner, loser) for each marked cell. The conclusions name the losers, which the table does not."""
+    claims = filter(None, (re.match(tables.CLAIM, sentence) for sentence in result["conclusions"]))
+    return {((m[4], re.sub("within .*", "within the deadline", m[3])), winner, loser.split(" for ")[1])
+            for m in claims for winner in split(m[1]) for loser in split(m[6])}
 
 
-def named_values(page, output):
-    """Yields (name, target, number) for each table and bar."""
-    (heads, _, *rows), (_, *folded) = terminal(output)[1], next(page.all("#figures")).rows("small")
-    for name, *cells in rows + folded:
-        yield from ((name, target, cell) for target, cell in zip(heads, cells))
-    for _, title, bars in [*cards(page, "#glance"), *cards(page, "#parts")]:
+def named_values(page):
+    """Yields (name, target, text) for the metrics of whole runs, in their table and beside bars."""
+    table = next(next(page.all("#figures")).all("table"))
+    for _, name, _, cells in tables.rows_of(table):
+        yield from ((name, target, cell.text()) for target, cell in zip(tables.heads_of(table), cells))
+    for _, title, bars in cards(page, "#parts"):
         yield from ((title, target, text) for target, _, text in bars)
-    for _, title, bars in cards(page, "#regions"):
-        kind, region = title.replace("Operations", "latencys").split("s from ")
-        for target, _, text in bars:
-            yield from ((f"{kind} in {region} {p}, ms", target, x) for p, x in zip(["p50", "p99"], text.split(" / ")))
 
 
 def check_page(result, page, output):
-    values = {}
-    for name, target, text in named_values(page, output):
-        number, marks = re.fullmatch(r"([-\d.]+)(.*)", text).groups()
-        if values.setdefault((SAME_NAMES.get(name.lower(), name.lower()), target), number) != number or len(marks) > 1:
-            yield f"{name} of {target} has two values or two marks: {text}"
+    table = next(next(page.all("#glance")).all("table"))
+    yield from tables.check_terminal(table, output)
+    marked = {(title, target) for title, _, _, cells in tables.rows_of(table)
+              for target, cell in zip(tables.heads_of(table), cells) if ".marked" in cell.names}
+    if marked != {(title, winner) for (title, _), winner, _ in wins(result)}:
+        yield f"the conclusions name other winners than the marked cells: {marked}"
+    for target in result["targets"]:
+        whole = {c["metric"]: c["max"] for c in target["table"] if c["kind"] == "whole"}
+        for c in target["table"]:
+            if c["metric"] in ("requests", "longest_outage") and c["kind"] != "region" and (
+                    c["max"] > whole[c["metric"]]):
+                yield f"{target['name']}: {c} exceeds the whole run"
 
+    values = {}
+    for name, target, text in named_values(page):
+        number = tables.number(text)
+        if values.setdefault((SAME_NAMES.get(name.lower(), name.lower()), target), number) != number:
+            yield f"{name} of {target} has two values: {text}"
     for _, title, bars in cards(page, "#parts"):
         for target, text, _ in bars:
-            if max(map(float, re.findall(r"[\d.]+", text))) > float(values[SAME_NAMES[title.lower()], target]):
+            if max(map(float, re.findall(r"[\d.]+", text))) > values[SAME_NAMES[title.lower()], target]:
                 yield f"{title}: a part of {target} exceeds its whole: {text}"
     for run in (run for target in result["targets"] for run in target["runs"]):
         wholes = {f["metric"]: f["value"] for f in run["figures"]}
@@ -92,14 +100,18 @@ def check_advice(result):
         for run in (run for target in result["targets"] for run in target["runs"] if run["verdict"] != "valid"):
             if "without any measurable effect" not in run["why"]:  # by chance, a short loss of packets may hit none
                 yield f"{command}: {run['why']}"
-    yield from (f"{result['again']}: {p}" for p in result["conclusions"] if re.search(f"{DOUBTS}|^To compare with ", p))
+    yield from (f"{result['again']}: {p}" for p in result["conclusions"]
+                if re.search("closed loop|^To compare with ", p))
+    for c in (c for target in result["targets"] for c in target["table"]):
+        if "~" in c["marks"] or "^" in c["marks"] and c["kind"] == "fault" and "latency" not in c["metric"]:
+            yield f"{result['again']}: the clients still decide {c}"
 
 
 def check_case(case, first, seeds):
     """Returns what breaks an exact law, the reversals, and the wins of a target against itself."""
     pathlib.Path("case.lua").write_text(case.scenario())
     base = compare(case.targets, first, seeds)
-    output = harrow(*base, "--out", "page")
+    output = on_wide_terminal(*base, "--out", "page")
     result = read_json("page/compare.json")
     won = wins(result)
     counts.update({"comparisons": 1, "with a winner": bool(won), "winners": len({topic for topic, *_ in won}),

@@ -17,7 +17,7 @@ import re
 import statistics
 import sys
 
-from compare_sentences import READS, WRITES
+import tables
 from comparison import Comparison, key_of
 from history import MS, S, Run, harrow, percentile, repeat
 from reading import Page, is_close, shows
@@ -30,6 +30,7 @@ HEARTBEAT = {3: 150, 5: 300}  # by the number of nodes
 PROTOCOLS = "raft,multipaxos,epaxos"
 KILL = 'sleep(3); cluster:during(process.kill("leader"), 2);'
 DELAY = 'sleep(2); cluster:during(network.delay { nodes = "leader", by = 0.05, jitter = 0 }, 1);'
+WRITES = "latency_p50", "write", None
 
 failures = []
 
@@ -110,15 +111,14 @@ def check_geo_examples():
     c = compare("geo-3 --targets raft,epaxos")
     p99 = c.values("epaxos", "latency_p99")
     expect("the p99 of epaxos in geo-3 is one round trip in each seed", all(90 < ms < 100 for ms in p99), p99)
-    writes, reads = (next(p for p in c.json["conclusions"] if f"median latency of {kind}:" in p)
-                     for kind in ("writes", "reads"))
-    said = re.search(r"on the network \(\S+ ms against (\S+)\)", writes)
-    expect("the time on the network is at least the shortest round trip", said and 85 <= float(said[1]) < 87, writes)
-    said = re.search(r"in va, the median of writes is (\S+) ms for raft and (\S+) ms for epaxos", writes)
-    expect("a claim about writes in a region counts only writes", said and all(
-        shows(text, c.median(name, (*WRITES[:2], "va"))) for text, name in zip(said.groups(), c.names)), writes)
-    expect("reads in va gain, and no caveat denies it",
-           c.are_best(["epaxos"], (*READS[:2], "va")) and "But in va" not in reads, reads)
+    network = c.parts("epaxos", "write")["network"]
+    expect("the time on the network is at least the shortest round trip", 85 <= network < 87, network)
+    in_va = {(name, kind): tables.find(c.tables[name], "va", kind + " p50")["median"]
+             for name in c.names for kind in ("read", "write")}
+    expect("a row about writes in a region counts only writes",
+           all(is_close(in_va[name, "write"], c.median(name, (*WRITES[:2], "va"))) for name in c.names), in_va)
+    expect("reads in va gain", any(p.startswith("epaxos has the lowest read p50 (whole run, clients in va)")
+                                   for p in c.json["conclusions"]), c.json["conclusions"])
 
     for region in "jp", "eu":
         c = compare(f"geo-5 --targets raft,epaxos --seeds 1..2 --time 15 --set conflict=0 --set from={region}")
@@ -162,16 +162,19 @@ def latency_report(store, arguments):
 
 
 def check_latency_reports():
-    run, output, _, headline = latency_report("cut", "region-loss -t epaxos --time 30 --set region=eu --set loss=cut")
-    said = re.search(r"availability in eu +(\S+) % ", output)
+    run, _, page, _ = latency_report("cut", "region-loss -t epaxos --time 30 --set region=eu --set loss=cut")
+    said = re.search(r"availability in eu (\S+) % ", page.text())
     connected = 100 - 100 * sum(f.end_ns - f.start_ns for f in run.faults) / run.end
-    expect("a region that is cut off is unavailable for that time, and the headline names it",
+    table = next(next(page.all("#glance")).all("table"))
+    outages = {label[-2:]: tables.number(cells[tables.heads_of(table).index("longest outage")].text())
+               for _, label, _, cells in tables.rows_of(table) if "clients in" in label}
+    expect("a region that is cut off is unavailable for that time, and its row has the longest outage",
            said and shows(said[1], run.availability("eu")) and abs(float(said[1]) / connected - 1) <= TOLERANCE
-           and f"The worst region is eu, with an availability of {said[1]} %" in headline, (connected, headline, said))
+           and outages.pop("eu") > 2 * max(outages.values()), (connected, outages, said))
 
     write_scenario(KILL + 'sleep(3); cluster:during(partition.isolate("leader"), 3)', "latency { p99 = 0.01 }")
     run, output, page, headline = latency_report("missed", "case.lua")
-    said = re.search(r"FAIL +latency: (p99 is (.*); the limit is 10 ms)", output.partition("latency, ms")[0])
+    said = re.search(r"FAIL +latency: (p99 is (.*); the limit is 10 ms)", output.partition("no fault")[0])
     expect("a missed limit comes first in the terminal and on the page, and is a line in the charts",
            said and shows(said[2], run.metrics[key_of("latency_p99")]) and said[1] in headline
            and "missed limit of p99: 10 ms" in [line.text() for line in page.all(".limit")], (headline, output))
