@@ -55,9 +55,9 @@ static json_t *add_cell(const struct place *at, const char *id, struct compare_r
     return cell;
 }
 
-static void add_metric(const struct place *at, enum measure measure, double value) {
+static json_t *add_metric(const struct place *at, enum measure measure, double value) {
     struct compare_row row = compare_row_of(measure);
-    add_cell(at, row.metric, row, value, marks_of_metric(measure, value, at->effects, at->m));
+    return add_cell(at, row.metric, row, value, marks_of_metric(measure, value, at->effects, at->m));
 }
 
 static void add_percentile(const struct place *at, const char *operation, size_t figure, uint64_t requests,
@@ -92,7 +92,8 @@ static void add_block(json_t *column, const struct measured *m, const struct res
     add_counts(&at, b->requests, b->requests ? 100.0 * (double)b->unanswered / (double)b->requests : NAN);
     add_metric(&at, MEASURE_OUTAGE, b->levels[m->level].outage_ms);
     add_metric(&at, MEASURE_SERVED, b->levels[m->level].served_in_time);
-    add_metric(&at, MEASURE_FAILOVER_MEDIAN, b->failover_ms);
+    json_t *failover = add_metric(&at, MEASURE_FAILOVER_MEDIAN, b->failover_ms);
+    if (b->fails_over_late) increase(json_object_get(failover, UNPRINTED), "late", 1);
     if (b->is_surge) {
         add_metric(&at, MEASURE_SURGE_GOODPUT, m->values[MEASURE_SURGE_GOODPUT]);
         double ms = m->values[MEASURE_SURGE_RECOVERY]; /* shares the column of a fault's recovery */

@@ -116,6 +116,7 @@ static const struct field block_fields[] = {
     {FIELD(result_block, recovery_ms, AS_REAL)},
     {FIELD(result_block, never_recovered, AS_FLAG)},
     {FIELD(result_block, is_surge, AS_FLAG)},
+    {FIELD(result_block, fails_over_late, AS_FLAG)},
     {FIELD(result_block, line, AS_INTEGER)},
     {FIELD(result_block, effects, AS_OBJECT), effects_fields},
     {0},

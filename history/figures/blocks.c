@@ -76,9 +76,13 @@ static void measure_failovers(const struct measure_input *in, const struct failo
     double *times_ms = xmalloc((in->history->faults_count + (size_t)1) * sizeof *times_ms);
     for (uint32_t i = 0; i < out->blocks_count; i++) {
         uint32_t count = 0;
-        for (const struct failover *f = failovers; f < failovers + in->history->faults_count; f++)
-            if (f->moved && f->fault_ns >= in->warmup_ns && block_at(all, f->fault_ns) == i)
-                times_ms[count++] = (double)(f->ready_ns - f->fault_ns) / 1e6;
+        for (const struct failover *f = failovers; f < failovers + in->history->faults_count; f++) {
+            if (!f->moved || f->fault_ns < in->warmup_ns || block_at(all, f->fault_ns) != i) continue;
+            const struct fault_record *fault = &in->history->faults[f - failovers];
+            times_ms[count++] = (double)(f->ready_ns - f->fault_ns) / 1e6;
+            out->blocks[i].fails_over_late |=
+                !fault_is_instant(fault) && f->ready_ns > measured_span_of_fault(fault, in->main_ns).end_ns;
+        }
         out->blocks[i].failover_ms = count ? spread_of(times_ms, count).median : NAN;
     }
     free(times_ms);

@@ -177,9 +177,10 @@ struct result_block {              /* some requests of a run; see `blocks` in pe
         struct percentile p50, p99;
     } latencies[BLOCK_OPERATIONS_MAX];                /* as in measured.operations */
     struct service_in_faults levels[THRESHOLD_STEPS]; /* as in measured.levels */
-    double throughput, failover_ms, recovery_ms;      /* the first two may be NAN */
+    double throughput, failover_ms, recovery_ms;      /* each may be NAN */
     bool never_recovered, is_surge;
-    uint32_t line; /* of its first fault, as in struct fault_record */
+    bool fails_over_late; /* some failover outlasted its fault */
+    uint32_t line;        /* of its first fault, as in struct fault_record */
     struct client_effects effects;
 };
 

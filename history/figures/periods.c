@@ -143,6 +143,7 @@ static uint32_t block_of(const struct work *w, const struct disturbance **active
         if (strcmp(m->blocks[i].title, b.title) == 0) return i;
     if (m->blocks_count == BLOCKS_MAX) return BLOCKS_MAX - 1;
     if (m->blocks_count == BLOCKS_MAX - 1) b = (struct result_block){.title = "other faults", .start_ns = at_ns};
+    b.recovery_ms = NAN; /* until a fault of the block ends */
     m->blocks[m->blocks_count] = b;
     return m->blocks_count++;
 }
@@ -175,7 +176,7 @@ static void recover(struct work *w, struct span calm) {
         if (is_slow) until_ns = r->due_ns + 1;
     }
 
-    bool never_recovers = is_slow && until_ns + CALM_GAP_NS >= calm.end_ns;
+    bool never_recovers = is_slow && until_ns + CALM_GAP_NS + w->slow_ns >= calm.end_ns;
     if (never_recovers) until_ns = calm.end_ns;
     b->never_recovered |= never_recovers;
     b->recovery_ms = fmax(b->recovery_ms, (double)(until_ns - calm.start_ns) / 1e6);
@@ -197,7 +198,7 @@ static void recover(struct work *w, struct span calm) {
  *|   exceeds both the default that the `normal-duration` gives, and the longest latency between the warm-up and the
  *|   first fault.
  *| - Requests that were due within that latency of the next fault or of the end do not count as slow or fast. If the
- *|   last one before them was slow, and due within 1 s of that fault or end, the block lasts until then.
+ *|   last one before them was slow, and due within 1 s of them, the block lasts until that fault or end.
  *| - A block's throughput is the number of answers during its time, divided by that time. In an open loop, it counts
  *|   no more answers than the block has requests that were due after the warm-up.
  *| - A block has the longest of its recoveries, the median of its failovers, and the longest `outage` that overlaps it.

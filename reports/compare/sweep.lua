@@ -76,9 +76,9 @@ end
 
 -- Near the limit of a target, no number of clients is enough.
 local function is_near_limit(s, t)
-  return s.curves[1] and t.overloaded or list.find(s.curves, function(c)
+  return list.find(s.curves, function(c)
     return c.target == t.name and not list.has({ "clients", "load" }, c.limit)
-      and figure.median(t, "throughput") > NEAR_PEAK * c.highest_throughput
+      and (t.overloaded or figure.median(t, "throughput") > NEAR_PEAK * c.highest_throughput)
   end)
 end
 
@@ -143,14 +143,14 @@ function sweep.result(s, winner, is_brief)
       local made = has_lines and tables_by_value(s, blocks, own)
         or { result.annotate(layout.by_side(blocks, own), panel[1]) }
       if made[1] then
-        made[1].corner, made[1].notes = s.sweep[1], method.caveats(panel[1])
+        made[1].corner, made[1].notes = s.sweep[1], list.flat { method.caveats(panel[1]), made[1].notes or {} }
         made[1].title = own.key and table.concat({ own.key, where }, " ") or where
       end
       tables = list.flat { tables, made }
     end
   end
   return tables, list.flat { sweep.knees(s), list.present {
-    s.curves[1] and "Finer steps can move the knee and the peak.",
+    s.curves[1] and "The knee has the highest ratio of throughput to p50. Finer steps can move it and the peak.",
     (has_lines and "Times are in ms. " or "") .. result.legend(s.points, tables, winner), cut, advise_clients(s) } }
 end
 

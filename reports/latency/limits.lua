@@ -5,7 +5,7 @@ local text = require "reports.text"
 
 local RESULTS = { valid = "pass", invalid = "FAIL", unknown = "unknown" }
 local SUBJECTS = {
-  latency = "the checked percentile", success = "the fraction served", available = "the longest outage that counts",
+  latency = "the checked percentile", success = "the fraction served", available = "the longest wait that counts",
   majority_serves = "the majority's longest outage", new_leader = "the longest time without a leader",
   stable_leader = "the number of elections", catches_up = "the longest time to catch up", lag = "the largest lag",
   messages = "the number of messages per operation", throughput_recovers = "the throughput that came back",

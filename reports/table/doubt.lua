@@ -15,6 +15,7 @@ local CONFLICTS = { row_note = "No winner: in a closed loop, the number of clien
   remedy = "clients" }
 local LOAD = { row_note = "No winner: the clients' rate or number sets these values.", remedy = "capacity" }
 local MIXTURE = { row_note = "No winner: these values depend on how much of a run has faults or surges." }
+local PATIENCE = {} -- how many requests get no answer depends on the clients' timeout, as the row's footnote says
 local UNSUITED = { row_note = "No winner: these runs do not measure this alike for all targets." }
 
 local doubt = {}
@@ -28,8 +29,10 @@ function doubt.of_value(conditions, t, row)
     local served = doubt.of_value(conditions, t, setmetatable({ id = "served_in_time" }, { __index = row }))
     return served and served.key == "too_few_clients" and served or nil
   end
+  -- A target also falls behind the rate if faults take enough of the run. Its blocks without them are then sound.
+  local is_queued = t.overloaded and is_latency(row) and not (conditions.faults and row.id)
   local mark = text.mark(function(key, character)
-    return key == "overloaded" and t.overloaded and is_latency(row) or figure.has_mark(f, character)
+    return key == "overloaded" and is_queued or figure.has_mark(f, character)
   end)
   if mark then return mark.key == "unsupported" and row.id and FEW_REQUESTS or mark end
   local hides_stalls = list.has(NEED_A_RATE, row.metric) or row.metric == "latency_p50" and row.kind == "fault"
@@ -42,6 +45,7 @@ local function doubt_of_row(conditions, targets, row)
   local is_mixed = row.kind ~= "calm" and row.kind ~= "fault" and (conditions.faults or conditions.surges)
     and row.metric ~= "surge_goodput"
   if is_mixed and (is_latency(row) or row.metric == "unanswered" or row.id and row.unit ~= "ms") then return MIXTURE end
+  if row.id == "unanswered" then return PATIENCE end
   local deadlines_differ = list.groups(targets, function(t) return figure.deadline(t) or 0 end)[2]
   return (row.metric == "messages_per_op" and conditions.mixed or deadlines_differ and not is_latency(row)) and UNSUITED
 end

@@ -17,13 +17,16 @@ local METRICS = { -- each has its order, and its name in two parts
   recovery = { 7, "", "recovery" }, surge_recovery = { 7, "", "recovery" }, requests = { 8, "", "requests" },
 }
 local LIMITED = { -- what a check limits, unless its name says so
-  available = "outage", majority_serves = "outage", new_leader = "time", stable_leader = "elections",
+  available = "wait", majority_serves = "wait", new_leader = "time", stable_leader = "elections",
   catches_up = "time", progress = "wait", throughput_recovers = "throughput", messages = "per operation",
 }
 local ALWAYS_IN_A_RUN = { "longest_outage", "served_in_time" }
-local OWED_TIME = "This check counts only the part of an outage in which the cluster had to serve."
-local UNANSWERED = "Not answered: a request failed, timed out, or still waited for a client when the run ended."
+local OWED_TIME = "This wait counts only the time in which the cluster had to serve, so an outage can be longer."
 local RECOVERY = "Recovery is the time from the end of the fault until requests are fast again."
+local DEFINITIONS = { -- by check or metric
+  available = OWED_TIME, majority_serves = OWED_TIME, recovery = RECOVERY, surge_recovery = RECOVERY,
+  unanswered = "Not answered: a request failed, timed out, or still waited for a client when the run ended.",
+}
 
 local layout = {}
 
@@ -195,19 +198,26 @@ local function block_notes(block, sides)
   }
 end
 
+local function describe_late_failovers(row, sides)
+  local late = list.filter(sides, function(side) return figure.of(side, row).late end)
+  return late[1] and words("A failover", text.list(list.pluck(late, "of")),
+    "outlasted the fault. Its length may then be that of the fault and a restart of the same leader.")
+end
+
+local function definition(row) return DEFINITIONS[row.check or row.metric] end
+
 local function row_notes(row, sides)
   local doubts = list.map(sides, function(side) return (select(2, layout.ranking(side, row)) or {}).row_note end)
   return list.present(list.flat { doubts, {
     row.metric == "failover_median" and describe_rare(row, sides, "a failover") or false,
-    (row.metric == "recovery" or row.metric == "surge_recovery") and RECOVERY,
-    row.metric == "unanswered" and UNANSWERED,
-    LIMITED[row.check] == "outage" and OWED_TIME,
+    describe_late_failovers(row, sides) or false,
   } })
 end
 
 -- Returns a row of a table with a cell for each side.
 function layout.row(row, sides, label)
-  return { label = label or layout.label(row, sides), source = row, notes = row_notes(row, sides),
+  return { label = label or layout.label(row, sides), source = row,
+    notes = list.flat { row_notes(row, sides), { definition(row) } },
     cells = add_bars(list.map(sides, function(side) return cell_of(side, row) end)),
     remark = row.metric == "limit" and describe_misses(row, sides) or nil }
 end
@@ -253,7 +263,8 @@ function layout.by_metric(groups, sides)
     if row.unit == "ops/s" and over == "" then return { over = name, name = row.unit } end
     return { over = over, name = name }
   end)
-  return { columns = columns, blocks = list.map(groups, function(g) return { title = g.title, rows = g.lines } end) }
+  return { columns = columns, notes = list.map(metrics, definition),
+    blocks = list.map(groups, function(g) return { title = g.title, rows = g.lines } end) }
 end
 
 -- States the deadline of some results, such as the points of a sweep.

@@ -160,6 +160,8 @@ static struct check_result report_too_few(const struct facts *f, const struct lo
         detail_append(&out, "; %s most of the time", f->late.cause);
     if (f->load.pinned_to_node)
         detail_append(&out, "; pinned clients do not follow the leader, so raise the rate or --time");
+    else if (2 * c->ok > c->all)
+        detail_append(&out, "; raise the rate or --time, or lower min_ops");
     return out;
 }
 

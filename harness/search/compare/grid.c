@@ -224,8 +224,10 @@ static void fit_time(struct fitting *f, double rate, double clients, double pati
     if (!shorten) warmup = fmin(warmup, time / 5);
     if (s->workload_config && start == 0 && !is_set(f, "start") && !is_declared(f, "start")) {
         start = election;
-        if (!shorten && start > START_SHARE_MAX * time) {
-            record(&f->choices->too_short, ceil(start / START_SHARE_MAX));
+        /* The later start must not cost a run the operations that its verdict needs. */
+        double least = fmax(start / START_SHARE_MAX, rate > 0 ? start + 2.0 * s->min_ops / rate : 0);
+        if (!shorten && time < least) {
+            record(&f->choices->too_short, ceil(least));
             return;
         }
         set_number(f, "start", start);

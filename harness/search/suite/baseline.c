@@ -619,7 +619,10 @@ static json_t *record_test(const struct suite *s, struct test *t) {
     json_object_set_new(record, "model", json_integer(FIGURES_MODEL));
     json_object_set_new(record, "late_after_ns", json_integer((json_int_t)t->late_after_ns));
     buffer_printf(&t->compared, "recorded from %lu run%s; nothing was compared\n", valid, plural(valid));
-    if (valid < RANK_VALUES_MIN)
+    if (valid < RANK_VALUES_MIN && t->counts[OUTCOME_UNDECIDED] + t->counts[OUTCOME_NOT_EXERCISED] > 0)
+        buffer_printf(&t->compared, "only valid runs count, and a baseline needs %u; see why the others are not\n",
+                      RANK_VALUES_MIN);
+    else if (valid < RANK_VALUES_MIN)
         buffer_printf(&t->compared,
                       "these are too few to tell a regression from noise; record at least %u, as with --seeds 1..%u "
                       "--update-baseline\n",

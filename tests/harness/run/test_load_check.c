@@ -32,7 +32,9 @@ static void too_little_load_is_not_exercised(void **state) {
     expect_result(load_of(h, 2), NOT_EXERCISED,
                   "only 1 of 2 operations succeeded; at least 2 are needed for a meaningful result");
     h->status[1] = OP_OK;
-    expect_result(load_of(h, 3), NOT_EXERCISED, "the history has 2 operations; a meaningful result needs at least 3");
+    expect_result(load_of(h, 3), NOT_EXERCISED,
+                  "the history has 2 operations; a meaningful result needs at least 3; raise the rate or --time, or "
+                  "lower min_ops");
     history_free(h);
 }
 

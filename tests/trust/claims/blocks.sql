@@ -89,7 +89,7 @@ CREATE TEMP TABLE recoveries AS
                          WHERE due >= last AND due < min(last + 1e9, stop - slow) AND latency > slow)
     FROM chain WHERE last IS NOT NULL),
   ends AS (SELECT start, stop, max(last) AS last FROM chain GROUP BY start)
-  SELECT start, iif((SELECT latency > slow AND due >= last AND due > stop - 1e9 FROM requests, slowness
+  SELECT start, iif((SELECT latency > slow AND due >= last AND due > stop - 1e9 - slow FROM requests, slowness
                      WHERE due >= start AND due < stop - slow ORDER BY due DESC) AND last > start, stop,
                     last + (last > start)) AS stop
   FROM ends;
@@ -171,7 +171,7 @@ INSERT INTO exact_cells
   WHERE rank IN ((count + 1) / 2, count / 2 + 1) GROUP BY kind, title, since;
 
 INSERT INTO exact_cells
-  SELECT kind, title, since, 'recovery', coalesce(max(recovery), 0) / 1e6 FROM periods WHERE kind = 'fault'
+  SELECT kind, title, since, 'recovery', max(recovery) / 1e6 FROM periods WHERE kind = 'fault'
   GROUP BY title, since;
 
 INSERT INTO exact_cells

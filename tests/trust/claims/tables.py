@@ -54,7 +54,10 @@ def find(table, title, name):
                  and title == (f"{c['from']:.1f} s " if "from" in c else "") + c["block"]), None)
 
 
-def is_doubted(cell, closed_loop, overloaded=False):
+def is_doubted(cell, table, closed_loop, overloaded=False):
+    if cell["metric"] == "unanswered" and cell["median"] > 0:
+        return any("~" in c["marks"] for c in table if c["metric"] == "served_in_time"
+                   and (c["block"], c.get("from")) == (cell["block"], cell.get("from")))
     hides_stalls = (cell["metric"] in ("latency_p99", "served_in_time", "longest_outage", "failover_median", "recovery")
                     or (cell["metric"], cell["kind"]) == ("latency_p50", "fault"))
     return bool(cell["marks"] or closed_loop and hides_stalls or overloaded and "latency" in cell["metric"])
@@ -64,7 +67,7 @@ class Side:
     """A target of a comparison, or of one point of a sweep."""
 
     def __init__(self, c, name, value=None, overloaded=False):
-        self.c, self.name, self.value, self.overloaded = c, name, value, overloaded
+        self.c, self.name, self.value, self.overloaded = c, name, value, overloaded and not c.has_faults
         self.table, self.runs, self.rivals = c.tables[name], c.runs[name], []
         self.closed_loop, self.deadline = c.all_runs[0]["closed_loop"], c.json["late_after_ms"]
 
@@ -74,7 +77,8 @@ class Side:
         if cell["metric"] == "throughput":
             return int(self.c.setting(self.name, "clients")) >= 800 and (is_first or is_saturated)
         is_lower_bound = cell["marks"].strip("*") == "+" and not (self.overloaded and "latency" in cell["metric"])
-        return not (is_doubted(cell, self.closed_loop, self.overloaded) and (is_first or not is_lower_bound)
+        return not (is_doubted(cell, self.table, self.closed_loop, self.overloaded)
+                    and (is_first or not is_lower_bound)
                     or is_saturated and not cell["metric"].startswith("surge")
                     or cell["metric"] == "latency_p50" and self.closed_loop and is_first
                     and (self.c.median(self.name, "fast_path") or 100) < 97)
@@ -93,11 +97,11 @@ def ranking(rivals, cell_of):
     """Returns the winners and the losers of a row. With up to 8 seeds, every run must beat every run of a loser."""
     cells = {side: cell for side in rivals if (cell := cell_of(side))}
     runs = [run for side in rivals for run in side.runs]
-    if (len(cells) < 2 or (row := next(iter(cells.values())))["metric"] == "limit"
+    if (len(cells) < 2 or (row := next(iter(cells.values())))["metric"] in ("limit", "unanswered")
             or not all(is_fair(run, rivals[0].value) for run in runs)):
         return [], []
     is_mixed = row["kind"] in ("surge", "region", "whole") and any(run.faults or run.surges for run in runs)
-    if (is_mixed and ("latency" in row["metric"] or row["unit"] != "ms")
+    if (is_mixed and row["metric"] != "surge_goodput" and ("latency" in row["metric"] or row["unit"] != "ms")
             or len({side.deadline for side in rivals}) > 1 and "latency" not in row["metric"]):
         return [], []
 
@@ -163,13 +167,15 @@ def check_report(page, output, report):
     for _, title, _, cells in rows_of(table):
         for name, text in zip(heads_of(table), cells, strict=True):
             shown.append(cell := find(report["table"], title, name))
-            yield from check_cell(text, cell, bool(cell) and is_doubted(cell, report["closed_loop"]), False)
+            doubted = bool(cell) and is_doubted(cell, report["table"], report["closed_loop"])
+            yield from check_cell(text, cell, doubted, False)
     yield from check_complete([cell for cell in report["table"] if cell["metric"] != "limit"], shown)
     yield from check_terminal(table, output)
 
 
 def places(section, sides):
-    """Yields the side, the block, the name of the row and the element of each cell, and the remark of its row."""
+    """Yields the side, the block, the name of the row and the element of each cell. Also the remark of its row, and
+    whether the side has that row to itself."""
     by_head = {name: side for side in sides for name in (side.name, side.value, f"{side.value} {side.name}")}
     target = None
     for table in section.all("h3", "table"):
@@ -180,15 +186,15 @@ def places(section, sides):
         for title, label, remark, cells in rows_of(table):
             for head, shown in zip(heads, cells, strict=True) if title else []:
                 side = by_head[f"{label} {target}" if target else head]
-                yield side, title, head if target else label, shown, remark
+                yield side, title, head if target else label, shown, (remark, bool(target))
 
 
-def check_remark(remark, side, cell):
+def check_remark(remark, is_own_line, side, cell):
     """For example, "missed in 5 of 5 runs of raft and 1 of 5 runs of epaxos; undecided in ..."."""
-    own = re.escape(f"of {side.name}" if not side.value else f"with {side.value}" if len(side.c.names) == 1
-                    else f"of {side.name} with {side.value}")
+    own = re.escape("" if is_own_line else f" of {side.name}" if not side.value
+                    else f" with {side.value}" if len(side.c.names) == 1 else f" of {side.name} with {side.value}")
     for key in "missed", "undecided":
-        said = re.search(rf"{key} in [^;]*?(\d+) of (\d+) runs? {own}(?=[ ,;]|$)", remark)
+        said = re.search(rf"{key} in [^;]*?(\d+) of (\d+) runs?{own}(?=[ ,;]|$)", remark)
         counts["sentences"] += bool(said)
         if (said and (int(said[1]), int(said[2]))) != ((cell[key], cell["runs"]) if cell[key] else None):
             yield f'"{remark}" is not true of {cell}'
@@ -215,10 +221,10 @@ def check(page, output, sides):
     for side, title, name, element, remark in places(section, sides):
         shown.append(cell := find(side.table, title, name))
         winners, _ = ranking(side.rivals, lambda rival: find(rival.table, title, name))
-        doubted = bool(cell) and is_doubted(cell, side.closed_loop, side.overloaded)
+        doubted = bool(cell) and is_doubted(cell, side.table, side.closed_loop, side.overloaded)
         yield from check_cell(element, cell, doubted, side in winners)
         if cell and cell["metric"] == "limit":
-            yield from check_remark(remark, side, cell)
+            yield from check_remark(*remark, side, cell)
     for side in sides:
         yield from check_complete(side.table, shown)
     for table in section.all("table"):
