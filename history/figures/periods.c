@@ -202,7 +202,8 @@ static void recover(struct work *w, struct span calm) {
  *| - A block's throughput is the number of answers during its time, divided by that time. In an open loop, it counts
  *|   no more answers than the block has requests that were due after the warm-up.
  *| - A block has the longest of its recoveries, the median of its failovers, and the longest `outage` that overlaps it.
- *|   The first normal duration of an outage does not count for that, and "no fault" has only outages of its own.
+ *|   The first normal duration of an outage does not count for that, but its last moment does. "no fault" has only
+ *|   outages of its own.
  *| - A latency report gives each fault a block of its own, if the run has at most 11.
  *| - More than three simultaneous faults share one block. So do all combinations after the first 22. */
 struct periods periods_find(const struct measure_input *in, const struct due_operations *due,

@@ -29,8 +29,8 @@ function doubt.of_value(conditions, t, row)
     local served = doubt.of_value(conditions, t, setmetatable({ id = "served_in_time" }, { __index = row }))
     return served and served.key == "too_few_clients" and served or nil
   end
-  -- A target also falls behind the rate if faults take enough of the run. Its blocks without them are then sound.
-  local is_queued = t.overloaded and is_latency(row) and not (conditions.faults and row.id)
+  -- A target also falls behind the rate if faults or surges take enough of the run. That says nothing of a block.
+  local is_queued = t.overloaded and is_latency(row) and not (row.id and (conditions.faults or conditions.surges))
   local mark = text.mark(function(key, character)
     return key == "overloaded" and is_queued or figure.has_mark(f, character)
   end)

@@ -257,7 +257,8 @@ function layout.by_metric(groups, sides)
       if cell.value and row.unit == "%" then cell.text = cell.text .. " %" end
       line.cells = list.flat { line.cells or {}, { cell } }
       if cell.value then line.notes = list.flat { line.notes or {}, row_notes(own, { line.side }) } end
-      line.remark = line.remark or row.metric == "limit" and describe_misses(own, { line.side }) or nil
+      local misses = row.metric == "limit" and describe_misses(own, { line.side })
+      if misses then line.remark = words(line.remark, ("%s: %s."):format(words(over, name), misses)) end
       return cell
     end))
     if row.unit == "ops/s" and over == "" then return { over = name, name = row.unit } end

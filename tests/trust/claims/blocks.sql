@@ -149,7 +149,8 @@ INSERT INTO exact_cells SELECT kind, title, since, 'served_in_time', served FROM
 INSERT INTO exact_cells
   WITH overlaps AS (
     SELECT o.rowid AS outage, o.stop - o.start AS length, p.rowid AS period, kind
-    FROM outages o, run JOIN periods p ON o.start + normal < p.stop AND p.start < o.stop WHERE region IS NULL)
+    FROM outages o, run JOIN periods p ON min(o.start + normal, o.stop - 1) < p.stop AND p.start < o.stop
+    WHERE region IS NULL)
   SELECT p.kind, title, since, 'longest_outage', coalesce(max(length), 0) / 1e6
   FROM periods p LEFT JOIN overlaps o ON period = p.rowid
     AND (p.kind != 'calm' OR outage NOT IN (SELECT outage FROM overlaps WHERE kind != 'calm'))

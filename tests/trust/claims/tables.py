@@ -67,8 +67,9 @@ class Side:
     """A target of a comparison, or of one point of a sweep."""
 
     def __init__(self, c, name, value=None, overloaded=False):
-        self.c, self.name, self.value, self.overloaded = c, name, value, overloaded and not c.has_faults
+        self.c, self.name, self.value = c, name, value
         self.table, self.runs, self.rivals = c.tables[name], c.runs[name], []
+        self.overloaded = overloaded and not any(run.faults or run.surges for run in self.runs)
         self.closed_loop, self.deadline = c.all_runs[0]["closed_loop"], c.json["late_after_ms"]
 
     def may_rank(self, cell, is_first):
@@ -186,7 +187,8 @@ def places(section, sides):
         for title, label, remark, cells in rows_of(table):
             for head, shown in zip(heads, cells, strict=True) if title else []:
                 side = by_head[f"{label} {target}" if target else head]
-                yield side, title, head if target else label, shown, (remark, bool(target))
+                own = re.search(rf"(?:^|\. ){re.escape(head)}: ([^.]*)|$", remark)[1] or "" if target else remark
+                yield side, title, head if target else label, shown, (own, bool(target))
 
 
 def check_remark(remark, is_own_line, side, cell):
