@@ -35,7 +35,7 @@ run timeline run first.lua --seed 1
 photograph timeline 584 timeline/*/report.html '#time'
 
 run glance compare first.lua --targets raft,epaxos
-photograph glance 430 glance/compare.html
+photograph glance 720 glance/compare.html
 
 run valid run leader-isolation --seed 7
 photograph valid 800 valid/*/report.html
