@@ -84,7 +84,7 @@ static void add_block(json_t *column, const struct measured *m, const struct res
     const char *kind = b == &m->blocks[CALM_BLOCK] ? "calm" : b->is_surge ? "surge" : "fault";
     struct place at = {column, m, kind, b->title, b->name, b->start_ns, b->effects, m->has_single_faults && b->start_ns,
                        b->line};
-    if (!b->requests && !b->levels[m->level].outage_ms && isnan(b->failover_ms)) return;
+    if (!b->requests && b->levels[m->level].outage_ms == 0 && isnan(b->failover_ms)) return;
     for (uint32_t k = 0; k < m->operations_count; k++) {
         add_percentile(&at, m->operations[k], 0, b->latencies[k].count, b->latencies[k].p50);
         add_percentile(&at, m->operations[k], 1, b->latencies[k].count, b->latencies[k].p99);
