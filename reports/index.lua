@@ -134,7 +134,8 @@ end
 
 function index.write(store)
   local rows = latest_first(list.filter(store.results, function(row) return type(row) == "table" and row.file end))
-  local p = { kind = "index", about = { store.folder }, headline = "There are no results yet" }
+  local p = { kind = "index", about = { store.folder }, headline = "There are no results yet",
+    styles = { "reports/table/show.css" } }
   if not rows[1] then return page.render(p) end
   local function is_latest(row) return row == rows[1] or row.job and row.job == rows[1].job end
   local job = list.sorted(list.filter(rows, is_latest), function(row)

@@ -307,7 +307,7 @@ function latency.write(report)
   local overlay = runs[2] and charts.overlay(runs, names) or {}
   local saved = list.slice(overlay, 1)
   local p = {
-    kind = "latency report",
+    kind = "latency report", styles = { "reports/table/show.css" },
     about = { runs[2] and text.plural(#runs, "run") or title_of(runs[1]) },
     facts = not runs[2] and settings_of(runs[1]),
     command = not runs[2] and runs[1].replay,

@@ -59,7 +59,7 @@ end
 function compare.render(comparisons, p)
   local failed, slow, _, left = figure.failed_runs(comparisons)
   table.insert(p.about, ("seeds %d to %d"):format(table.unpack(comparisons[1].seeds)))
-  p.lead = result.verdicts(comparisons) .. "."
+  p.lead, p.styles = result.verdicts(comparisons) .. ".", { "reports/table/show.css" }
   if failed[1] then
     p.verdict = list.has(list.pluck(failed, "verdict"), "invalid") and "invalid" or "unknown"
     p.lead = p.lead .. " This is not a fair comparison: the metrics of these runs are not comparable."

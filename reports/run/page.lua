@@ -117,7 +117,7 @@ function run_page.of_run(data)
       detail(verdict == "valid" and (run.doc or reason or "") or reason or "No reason was recorded."),
     facts = is_broken and failure.facts(data) or key_figures(data),
     command = run.command, command_label = run.real_time and "Replay (in real time, so it will differ)",
-    styles = files(".css", { "scene", "run" }),
+    styles = { "reports/table/show.css", table.unpack(files(".css", { "scene", "run" })) },
     scripts = files(".js", { "pen", "scene", "data", "view", "lanes", "plots", "lists", "start" }),
     data.is_span and { timeline.section(data), timeline.lists(data) } or {
       not is_broken and warnings(data), failure.sections(data), is_broken and warnings(data),
