@@ -12,7 +12,9 @@ function fitTables(root) {
   }
 }
 fitTables(document);
-addEventListener('hashchange', () => document.querySelector(':target > details')?.setAttribute('open', ''));
+addEventListener('hashchange', () => {
+  for (const details of document.querySelectorAll(':target > details')) details.open = true;
+});
 addEventListener('resize', () => fitTables(document));
 addEventListener('toggle', e => fitTables(e.target), true);
 
