@@ -144,8 +144,8 @@ def latency_errors(case):
             yield "the first chart lacks the missed limit"
         if not re.search(r"All 1(19|20|21) write operations over 50 ms", header(page)):
             yield "3 s at 40 a second are 120 slow writes, but the page says: " + header(page)
-    elif not re.search(rf"until 22\.\d+ s, but the metrics end .* at {TIME}\.000 s.*longest outage +at least",
-                       header(page), re.S):
+    elif not (re.search(rf"until 22\.\d+ s, but the metrics end .* at {TIME}\.000 s", header(page))
+              and "This is a lower bound" in page):
         yield "the page does not say why the check's wait is longer than the longest outage: " + header(page)
 
 
