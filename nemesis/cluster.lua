@@ -432,6 +432,11 @@ function Cluster:power_loss(who, options)
   return on_nodes("power", "power loss", who, { keep = options.keep or 0.3, tear = options.tear or 0.2 }).start(self)
 end
 
+-- Most runs never need upkeep.lua, which describes this method.
+function Cluster:upkeep(task, who, arguments)
+  return core.import("nemesis/upkeep.lua").run(self, task, who, arguments)
+end
+
 for name, method in pairs(Cluster) do
   if type(method) == "function" then Cluster[name] = args.strict_method(Cluster, name, method) end
 end

@@ -20,7 +20,8 @@
 #define PROGRAM_NAME_MAX 32
 #define FAULT_SETTINGS_MAX 256
 #define FAULT_NAMES_MAX 256
-#define DYNAMIC_TTL_S 1u /* of DNS answers if names may change: a correct program may keep one this long */
+#define TASK_ARGUMENTS_BYTES_MAX 500 /* of their JSON text, for which every struct fault_spec has room */
+#define DYNAMIC_TTL_S 1u             /* of DNS answers if names may change: a correct program may keep one this long */
 #define DISK_HANG_NS (3600 * NS_PER_S) /* this delay of a disk, or a longer one, lasts until its fault ends */
 #define ALL_PROGRAMS UINT32_MAX        /* as a mask */
 

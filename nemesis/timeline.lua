@@ -53,7 +53,8 @@ local function run(cluster, spec)
     spec.detail = "clients"
   elseif spec.kind ~= "members" then
     spec.nodes = cluster:pick(spec.nodes)
-    spec.detail = core.names(spec.nodes) .. (spec.program and " " .. tostring(spec.program) or "")
+    local further = spec.program or spec.arguments
+    spec.detail = core.names(spec.nodes) .. (further and " " .. tostring(further) or "")
   end
   local handle = cluster:inject(spec)
   core.step(spec.name, true)

@@ -320,6 +320,16 @@ struct world_caveats { /* what limits the evidence of a run; the run only reads 
     struct notes notes;       /* the world frees them */
 };
 
+struct task_runs { /* the tasks that UPKEEP faults have started, in that order; the world owns the list */
+    struct task_run {
+        uint32_t fault; /* its index in the history, which the caller sets when fault_begin has returned */
+        uint8_t node;
+        enum op_status status; /* OP_PENDING while it runs */
+        uint32_t text;         /* the interned JSON of its result, or its error; or NO_STRING */
+    } * list;
+    size_t count, capacity;
+};
+
 struct world {
     const struct world_ops *ops;
     const struct membership_ops *membership; /* NULL if the target's membership is fixed */
@@ -338,6 +348,7 @@ struct world {
     struct roster roster;
     struct world_activity activity;
     struct world_caveats caveats;
+    struct task_runs tasks;
 };
 
 /* Sets the state in which a run begins: the founders are the members, and the spare places are vacant. */

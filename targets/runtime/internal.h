@@ -52,7 +52,8 @@ struct third_party_target {
     } kinds;
     struct definition {
         const char *name;
-        int line; /* where the function begins, or 0 if that is unknown */
+        int line;         /* where the function begins, or 0 if that is unknown */
+        char **arguments; /* see third_party_task_arguments */
     } * fields, *operations,
         *upkeep; /* all end with a zeroed item; `fields` has only those that are functions or true */
     size_t operations_count, upkeep_count;
@@ -172,6 +173,9 @@ extern const struct schema_field word_item, text_item; /* for a list of char *, 
 extern const struct schema_field target_fields[];
 void target_fields_read(const struct schema_reader *r, struct third_party_target *t); /* from the top of the stack */
 int definition_line(const struct definition *all, const char *name);                  /* 0 if it is unknown */
+void definition_read_line(const struct schema_reader *r, void *definition);
+extern const struct schema_field task_item; /* of the field `upkeep` */
+void tasks_read_lines(const struct schema_reader *r, void *tasks);
 
 /* diagnostics.c. The readers of what a function of the file has returned, and of an argument of a module's function.
  * Both reuse the state's scratch memory. */

@@ -355,16 +355,51 @@ static int change_members(lua_State *L) {
     return 0;
 }
 
+#define TASK_RESULT_BYTES_MAX 4096 /* of the JSON text, which becomes part of the fault's detail */
+
+static void push_task_arguments(lua_State *L, const char *json) {
+    if (!*json) {
+        lua_pushnil(L);
+        return;
+    }
+    lua_pushcfunction(L, json_decode);
+    lua_pushstring(L, json);
+    lua_call(L, 1, 2);
+    if (lua_isnil(L, -2)) lua_error(L);
+    lua_pop(L, 1);
+}
+
+/* Takes the top value as JSON text. If that is impossible, as for the bytes of a backup, the task has still succeeded:
+ * it then has no result, and a reason. */
+static void task_result_take(lua_State *L, struct work *w) {
+    size_t size;
+    lua_pushcfunction(L, json_encode);
+    lua_insert(L, -2);
+    bool is_encoded = lua_pcall(L, 1, 1, 0) == LUA_OK;
+    const char *text = luaL_tolstring(L, -1, &size);
+    if (!is_encoded)
+        work_fail(w, THIRD_PARTY_OK, text);
+    else if (size > TASK_RESULT_BYTES_MAX)
+        work_fail(w, THIRD_PARTY_OK, lua_pushfstring(L, "it has more than %d bytes as JSON", TASK_RESULT_BYTES_MAX));
+    else if (strcmp(text, "null") != 0)
+        w->result = (struct third_party_value){.kind = THIRD_PARTY_STRING,
+                                               .string = bytes_of(arena_copy(&w->memory, text, size), size)};
+}
+
 static int run_upkeep(lua_State *L) {
     struct work *w = lua_touserdata(L, 1);
     state_push_file(L);
     lua_getfield(L, -1, "upkeep");
-    lua_getfield(L, -1, w->call.f);
+    if (lua_getfield(L, -1, w->call.f) == LUA_TTABLE) lua_getfield(L, -1, "run");
     state_push_cluster(L);
     state_push_node(L, w->call.node);
-    lua_call(L, 2, 1);
+    push_task_arguments(L, w->call.key);
+    lua_call(L, 3, 1);
     w->status = outcome_take(L, -1, w->call.f);
-    if (w->status != THIRD_PARTY_OK) work_fail(w, w->status, lua_tostring(L, -1));
+    if (w->status == THIRD_PARTY_OK)
+        task_result_take(L, w);
+    else
+        work_fail(w, w->status, lua_tostring(L, -1));
     return 0;
 }
 

@@ -111,6 +111,9 @@ uint32_t third_party_steps_of_feature(const struct third_party_target *t, const 
 bool third_party_supports(const struct third_party_target *t, const char *feature); /* see target_supports */
 const char *third_party_operation(const struct third_party_target *t, size_t i);    /* by name; NULL after the last */
 const char *third_party_task(const struct third_party_target *t, size_t i);         /* the same for its `upkeep` */
+/* Returns the JSON texts of the `arguments` that a task lists, followed by NULL. Returns NULL without such a list. */
+char *const *third_party_task_arguments(const struct third_party_target *t, const char *task);
+#define THIRD_PARTY_ARGUMENTS_BYTES_MAX 500 /* of each text, so that it fits into a fault */
 /* Returns text number i that the file passed to sometimes(), or NULL after the last. *count is how often it held. */
 const char *third_party_moment(const struct third_party_target *t, size_t i, uint64_t *count);
 
@@ -321,7 +324,7 @@ struct third_party_call {
     char traceparent[TRACEPARENT_BYTES]; /* the header of its HTTP requests, or "" */
     bool starts_program; /* in place of an operation: start the client program, and wait until it is ready */
     bool preconnects;    /* in place of an operation: connect to the node */
-    bool is_upkeep;      /* `f` is a task of the file's `upkeep` */
+    bool is_upkeep;      /* `f` is a task of `upkeep`; `key` (unless "") and the result are JSON texts */
     bool is_pod_action;  /* `f` is one of pod_action_names */
     struct third_party_change {
         bool given; /* `f` adds, promotes, demotes or removes a member, and `key` is the member's id */

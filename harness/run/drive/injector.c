@@ -418,6 +418,7 @@ static int begin_fault(struct script_cluster *c, struct fault_request r, uint32_
 
     struct injected_fault fault = {0};
     uint8_t leader = NODE_NONE;
+    size_t first_task = c->world->tasks.count;
     if (!omission) {
         if (require_capabilities(c, fault_needs(&r.spec), "this fault", e) || check_destruction(in, &r.spec, e))
             return -1;
@@ -429,6 +430,7 @@ static int begin_fault(struct script_cluster *c, struct fault_request r, uint32_
     struct node_names hit = node_names_of(spared ? r.spec.nodes : 0);
     if (spared) r.detail = r.spec.nodes ? hit.text : "no node";
     *record = fault.record = add_to_history(in, &r, !omission);
+    for (size_t i = first_task; i < c->world->tasks.count; i++) c->world->tasks.list[i].fault = *record;
     in->skipped[*record] = omission == OMIT_SKIPPED;
     c->history->faults[*record].is_left_out = omission;
     if (!omission) track_effects(in, &r, leader, &fault);

@@ -13,15 +13,24 @@
 #define OPERATIONS_BEGIN "  operations = {"
 #define PACED_NS_MAX (600 * NS_PER_S) /* a longer delay stands for "never", and may be at the limit of its field */
 
-static void put_string(struct buffer *out, const char *before, struct bytes text) {
-    buffer_printf(out, "%s\"", before);
+static void put_quoted(struct buffer *out, const char *before, struct bytes text, char quote) {
+    buffer_printf(out, "%s%c", before, quote);
     for (const uint8_t *c = text.data; c < text.data + text.size; c++) {
-        if (*c < ' ' || *c > '~' || *c == '"' || *c == '\\')
+        if (*c < ' ' || *c > '~' || *c == (uint8_t)quote || *c == '\\')
             buffer_printf(out, "\\%03u", *c);
         else
             buffer_append(out, c, 1);
     }
-    buffer_append(out, "\"", 1);
+    buffer_append(out, &quote, 1);
+}
+
+static void put_string(struct buffer *out, const char *before, struct bytes text) {
+    put_quoted(out, before, text, '"');
+}
+
+/* The arguments of a task are JSON, which is easier to read in single quotes. */
+static void put_text_field(struct buffer *out, const char *text) {
+    put_quoted(out, "", bytes_str(text), strchr(text, '"') ? '\'' : '"');
 }
 
 static void put_time(struct buffer *out, const struct plan *p, const char *before, uint64_t ns) {
@@ -137,7 +146,7 @@ static void put_field(struct buffer *out, const struct plan *p, const struct fau
         break;
     case FAULT_OFFSET: buffer_seconds(out, value < 0 ? "-" : "", (uint64_t)labs(value)); break;
     case FAULT_NODES: put_nodes(out, NULL, "", (uint32_t)value); break;
-    case FAULT_TEXT: put_string(out, "", bytes_str((const char *)spec + row->offset)); break;
+    case FAULT_TEXT: put_text_field(out, (const char *)spec + row->offset); break;
     default: buffer_printf(out, "%ld", value);
     }
 }

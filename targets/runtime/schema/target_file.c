@@ -23,7 +23,7 @@ bool is_short_name(const char *name) {
 }
 
 /* Stores the first line of the value on top of the stack, if that is a function of the file itself. */
-static void read_line(const struct schema_reader *r, void *definition) {
+void definition_read_line(const struct schema_reader *r, void *definition) {
     lua_Debug function;
     if (!lua_isfunction(r->L, -1)) return;
     lua_pushvalue(r->L, -1);
@@ -60,7 +60,7 @@ static void read_secrets(const struct schema_reader *r, void *unused) {
     for (; *values; values++) secrets_add(bytes_str(*values));
 }
 
-static const struct schema_field operation_item = {.type = SCHEMA_FUNCTION, .read = read_line};
+static const struct schema_field operation_item = {.type = SCHEMA_FUNCTION, .read = definition_read_line};
 static const struct schema_field setting_item = {.type = SCHEMA_ANY, .read = setting_read};
 static const struct schema_field known_item = {.type = SCHEMA_STRING, SCHEMA_AT(struct known_cause, text)};
 
@@ -352,8 +352,8 @@ const struct schema_field target_fields[] = {
      *| @example settings = { reads = { "leader", "any" }, fsync = true, snapshot_count = { 10000, vary = { 5, 100 } } }
      */
     {"settings", SCHEMA_MAP, ITEMS(settings), .item = &setting_item},
-    /*| @field Target.upkeep table<string, fun(cluster: TargetCluster, node: Node): Outcome> [target-files/target-hunts]
-     *| Maintenance tasks by name, such as a compaction or a backup. Hunts and the `upkeep` fault run them.
+    /*| @field Target.upkeep table<string, Task> [target-files/target-hunts]
+     *| Maintenance tasks by name, such as a compaction or the split of a shard. Hunts and the `upkeep` fault run them.
      *|
      *| A scenario runs a task with a fault such as `upkeep("defragment", "leader")`. The task has 20 s to return
      *| [an outcome](target-file.md#the-four-outcomes), and harrow does not retry it. Up to 16 tasks can run at once.
@@ -367,7 +367,7 @@ const struct schema_field target_fields[] = {
      *| @example upkeep = {
      *|   save = function(_, node) return ok(assert(redis.connect(node.address)):command("SAVE")) end,
      *| } */
-    {"upkeep", SCHEMA_MAP, ITEMS(upkeep), .item = &operation_item},
+    {"upkeep", SCHEMA_MAP, ITEMS(upkeep), .item = &task_item, .read = tasks_read_lines},
     /*| @field Target.failover seconds [target-files/target-timing]
      *| The time within which the system promises to replace a lost leader. It is the default limit of the [liveness
      *| checks](checks.md#service-level-checks). If the file has only a [shape](target-file.md#the-shape-of-a-system),
@@ -630,7 +630,7 @@ static void list_defined_fields(const struct schema_reader *r, struct third_part
         int type = lua_getfield(r->L, -1, row->name);
         if (type != LUA_TFUNCTION && !(type == LUA_TBOOLEAN && lua_toboolean(r->L, -1))) continue;
         next->name = row->name;
-        read_line(r, next++);
+        definition_read_line(r, next++);
     }
 }
 

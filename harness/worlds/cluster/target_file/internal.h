@@ -19,6 +19,7 @@ struct upkeep {
         const char *name; /* NULL if the slot is free */
         uint8_t node;
         bool counted; /* as an effect, because it still ran when its fault ended */
+        size_t run;   /* its index in world.tasks */
     } tasks[TASKS_MAX];
     struct fault_evidence (*counts)[NODES_MAX]; /* by task of the file; `affected` lacks the tasks that still run */
 };
@@ -70,8 +71,8 @@ void upkeep_open(struct cluster *c, uint32_t first_slot);
 void upkeep_on_run_end(struct cluster *c);
 int upkeep_start(struct cluster *c, const struct fault_spec *spec, struct error *e);
 struct fault_evidence upkeep_count(const struct cluster *c, const char *name, uint8_t node, bool at_end);
-void upkeep_on_done(struct cluster *c, uint32_t slot, enum third_party_status status, const char *reason,
-                    enum error_kind kind);
+void upkeep_on_done(struct cluster *c, uint32_t slot, enum third_party_status status,
+                    const struct third_party_value *result, const char *reason, enum error_kind kind);
 
 /* test_commands/; see struct driver. The last three do nothing with another workload. */
 int tests_begin(struct cluster *c, struct error *e);

@@ -78,6 +78,7 @@ static void close_nodes(struct cluster *c) {
     target_file_members_free(f->members);
     third_party_settings_free(f->settings);
     third_party_free(f->file);
+    free(c->world.tasks.list);
     free(f->upkeep.counts);
     free(c->world.activity.states.list);
     free(c->world.activity.states.peers);
@@ -248,7 +249,7 @@ static void on_call_done(void *cluster, uint32_t slot, uint64_t token, enum thir
     if (slot < c->config.clients)
         cluster_clients_on_done(c, slot, token, status, result, reason, kind, route);
     else if (slot >= nodes_of(c)->upkeep.first_slot)
-        upkeep_on_done(c, slot, status, reason, kind);
+        upkeep_on_done(c, slot, status, result, reason, kind);
     else if (!nodes_of(c)->members)
         pod_on_action_done(c, (uint8_t)((slot - c->config.clients) / POD_SLOTS), (enum pod_action)token,
                            status == THIRD_PARTY_OK ? NULL : reason);

@@ -1,8 +1,9 @@
 /* Runs the tasks of a target file's `upkeep`, such as a compaction. A task may fail, as it may for an operator. The
- * run's log says how each one has ended. */
+ * run's log says how each one has ended, and the detail of its fault has its result. */
 #include "harness/worlds/cluster/target_file/internal.h"
 
 #define TASK_TIMEOUT_NS (20 * NS_PER_S)
+_Static_assert(THIRD_PARTY_ARGUMENTS_BYTES_MAX <= TASK_ARGUMENTS_BYTES_MAX, "a fault has room for listed arguments");
 
 void upkeep_open(struct cluster *c, uint32_t first_slot) {
     struct upkeep *u = &nodes_of(c)->upkeep;
@@ -30,25 +31,46 @@ static const char *find_task(const struct target *t, const char *name, struct er
     return NULL;
 }
 
-static void start_task(struct cluster *c, const char *name, uint8_t node) {
+static int check_arguments(const char *text, struct error *e) {
+    json_error_t error;
+    json_t *value = json_loads(text, JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, &error);
+    if (!value) return error_set(e, "arguments must be JSON text, as in '{\"at\":\"k3\"}': %s", error.text);
+    json_decref(value);
+    return 0;
+}
+
+static void end_run(struct cluster *c, struct task_run *run, enum op_status status, const char *text) {
+    run->status = status;
+    run->text = text ? history_intern(c->world.caller.history, text) : NO_STRING;
+}
+
+static void start_task(struct cluster *c, const char *name, const char *arguments, uint8_t node) {
     struct upkeep *u = &nodes_of(c)->upkeep;
+    struct task_runs *runs = &c->world.tasks;
+    ARRAY_ROOM(runs->list, runs->count, runs->capacity);
+    size_t run = runs->count++;
+    runs->list[run] = (struct task_run){.node = node, .status = OP_PENDING, .text = NO_STRING};
+
     uint32_t unused = 0;
     while (unused < TASKS_MAX && u->tasks[unused].name) unused++;
     counts_of(c, name, node)->offered++;
     if (!c->node[node].runs || unused == TASKS_MAX) {
-        world_no_effect(&c->world, node, name, c->node[node].runs ? "too many tasks are running" : "the node is down");
+        const char *why = c->node[node].runs ? "too many tasks are running" : "the node is down";
+        world_no_effect(&c->world, node, name, why);
+        end_run(c, &runs->list[run], OP_FAIL, why);
         return;
     }
-    u->tasks[unused] = (struct task){name, node};
+
+    u->tasks[unused] = (struct task){name, node, .run = run};
     struct third_party_call call = {
-        .f = name, .key = "", .node = node, .timeout_ns = TASK_TIMEOUT_NS, .is_upkeep = true};
+        .f = name, .key = arguments, .node = node, .timeout_ns = TASK_TIMEOUT_NS, .is_upkeep = true};
     third_party_submit(nodes_of(c)->pool, u->first_slot + unused, 0, &call);
 }
 
 int upkeep_start(struct cluster *c, const struct fault_spec *spec, struct error *e) {
     const char *name = find_task(c->target, spec->task, e);
-    if (!name) return -1;
-    EACH_PLACE(node, spec->nodes & ~c->world.activity.vacant) start_task(c, name, (uint8_t)node);
+    if (!name || (spec->arguments[0] && check_arguments(spec->arguments, e))) return -1;
+    EACH_PLACE(node, spec->nodes & ~c->world.activity.vacant) start_task(c, name, spec->arguments, (uint8_t)node);
     return 0;
 }
 
@@ -76,13 +98,40 @@ void upkeep_on_run_end(struct cluster *c) {
     }
 }
 
-void upkeep_on_done(struct cluster *c, uint32_t slot, enum third_party_status status, const char *reason,
-                    enum error_kind kind) {
+/* A task may return after its fault has ended and was stored. */
+static void record_result(struct cluster *c, struct task_run *run, struct bytes json) {
+    struct history *h = c->world.caller.history;
+    assert(run->fault < h->faults_count);
+    struct fault_record *fault = &h->faults[run->fault];
+    run->text = history_intern_bytes(h, json);
+    char *detail =
+        xformat("%s%s%s returned %s", history_text(h, fault->detail), *history_text(h, fault->detail) ? ", " : "",
+                services_node_name(&c->target->services, run->node).text, history_text(h, run->text));
+    fault->detail = history_intern(h, detail);
+    h->faults_revised |= fault->end_ns != UINT64_MAX;
+    free(detail);
+}
+
+/* A task that succeeds has a `reason` only if harrow could not keep its result. */
+void upkeep_on_done(struct cluster *c, uint32_t slot, enum third_party_status status,
+                    const struct third_party_value *result, const char *reason, enum error_kind kind) {
     struct upkeep *u = &nodes_of(c)->upkeep;
     struct task task = u->tasks[slot - u->first_slot];
     bool failed = status == THIRD_PARTY_FAIL || status == THIRD_PARTY_REFUSED;
     u->tasks[slot - u->first_slot].name = NULL;
     counts_of(c, task.name, task.node)->affected += !failed;
+
+    struct task_run *run = &c->world.tasks.list[task.run];
+    end_run(c, run,
+            failed                     ? OP_FAIL
+            : status == THIRD_PARTY_OK ? OP_OK
+                                       : OP_INFO,
+            status == THIRD_PARTY_OK ? NULL : reason);
+    if (status == THIRD_PARTY_OK && result->kind == THIRD_PARTY_STRING) record_result(c, run, result->string);
+    if (status == THIRD_PARTY_OK && reason)
+        world_note_printf(&c->world, NOTE_DROPPED_TASK_RESULT, "harrow left out a result of the task %s: %s", task.name,
+                          reason);
+
     if (failed)
         world_no_effect(&c->world, task.node, task.name, reason);
     else if (status == THIRD_PARTY_OK)
