@@ -219,12 +219,12 @@ static bool is_lua_file(const char *model) {
     return size > 4 && strcmp(model + size - 4, ".lua") == 0;
 }
 
-/* A model in Lua gets the names and values of the file. */
+/* The user's own model or check gets the names and values of the file. */
 static int adapt_history(const struct cli *c, struct check_state *k, struct error *e) {
     const char *model = c->given[OPTION_MODEL];
     const struct checker *named = model && !is_lua_file(model) ? checker_find(model) : NULL;
     if (apply_renamings(c, k->name, library_history(k->history), e)) return -1;
-    if (model && !named) return 0;
+    if ((model && !named) || c->given[OPTION_PROGRAM]) return 0;
     if (adopt_synonyms(library_history(k->history), named, e)) return -1;
     if (k->info.run || c->given[OPTION_INITIAL]) return 0;
     adopt_numbers_as_text(library_history(k->history));
@@ -236,7 +236,25 @@ static uint64_t deadline_ms(const struct cli *c) {
     return (c->number[OPTION_DEADLINE] + NS_PER_MS - 1) / NS_PER_MS;
 }
 
-/* Checks against a model that the user wrote in Lua. */
+/* Takes over the result of the user's own model or check. */
+static harrow_result *finish_own_result(const struct check_state *k, struct check_result *r) {
+    const char *caveats = library_history(k->history)->caveats;
+    result_require_evidence(r);
+    if (caveats) result_caveat(r, "%s", caveats);
+    return library_result(r);
+}
+
+static harrow_result *check_with_program(const struct cli *c, struct check_state *k) {
+    const char *const argv[] = {"/bin/sh", "-c", c->given[OPTION_PROGRAM], NULL};
+    const struct check_program p = {argv, ".", k->deadline_ms ? k->deadline_ms * NS_PER_MS : CHECK_PROGRAM_TIMEOUT_NS};
+    struct check_result r;
+    k->model = c->given[OPTION_PROGRAM];
+    catch_interrupts(); /* the program has its own process group, so ^C does not reach it */
+    script_check_program("program", &p, library_history(k->history), &interrupt_count, &r);
+    return finish_own_result(k, &r);
+}
+
+/* Checks with a model or a check function that the user wrote in Lua. */
 static harrow_result *check_with_lua_model(struct cli *c, struct check_state *k, struct error *e) {
     const struct check_options o = {.deadline_ms = k->deadline_ms,
                                     .memory_bytes_max = c->number[OPTION_MEMORY],
@@ -253,12 +271,19 @@ static harrow_result *check_with_lua_model(struct cli *c, struct check_state *k,
     }
     if (script_find(path, &name, &text, e)) return NULL;
     struct script *s = script_load_model(name, text, e);
-    if (s) script_check_model(s, 0, library_history(k->history), &o, &r);
-    if (s) result_require_evidence(&r);
-    const char *caveats = library_history(k->history)->caveats;
-    if (s && caveats) result_caveat(&r, "%s", caveats);
-    harrow_result *result = s ? library_result(&r) : NULL;
-    k->ordered = s && c->given[OPTION_ORDER] && r.verdict == VERDICT_VALID;
+    bool is_function = s && script_scenario(s)->checks_count;
+    harrow_result *result = NULL;
+    if (is_function && c->given[OPTION_ORDER]) {
+        error_set(e, "--order needs a model, but %s returns a check function", path);
+    } else if (is_function) {
+        script_check(s, 0, library_history(k->history), &r);
+        r.is_custom = true;
+        result = finish_own_result(k, &r);
+    } else if (s) {
+        script_check_model(s, 0, library_history(k->history), &o, &r);
+        result = finish_own_result(k, &r);
+    }
+    k->ordered = result && c->given[OPTION_ORDER] && harrow_result_verdict(result) == HARROW_VALID;
     if (k->ordered) found_order_merge(&k->order, library_history(k->history));
     script_free(s);
     free(name);
@@ -314,7 +339,8 @@ static harrow_result *retry_with_history_txt(struct cli *c, struct check_state *
 /* These options change the history, or are about one model. */
 static bool asks_for_model(const struct cli *c) {
     return c->given[OPTION_MODEL] || c->given[OPTION_CONSISTENCY] || c->given[OPTION_INITIAL] ||
-           c->given[OPTION_ORDER] || c->given[OPTION_MAP] || c->renamings_count || c->fields_count;
+           c->given[OPTION_ORDER] || c->given[OPTION_MAP] || c->renamings_count || c->fields_count ||
+           c->given[OPTION_PROGRAM];
 }
 
 /* An export names the models of its run. For a stored run, and the history.jsonl of 0.5.0 or earlier, its facts do. */
@@ -369,6 +395,7 @@ static harrow_result *repeat_own_checks(const struct cli *c, struct check_state 
 }
 
 static harrow_result *check_with_model(struct cli *c, struct check_state *k, struct error *e) {
+    if (c->given[OPTION_PROGRAM]) return check_with_program(c, k);
     return (is_lua_file(c->given[OPTION_MODEL]) ? check_with_lua_model : check_with_builtin_model)(c, k, e);
 }
 
@@ -523,7 +550,7 @@ static void print_check_text(struct cli *c, const struct check_state *k, const h
         fprintf(out, ": %u operation%s%s\n", harrow_history_count(k->history), plural(harrow_history_count(k->history)),
                 harrow_history_cut_short(k->history) ? "; the last line is incomplete and was ignored" : "");
         print_own_checks(k, !cli_is_brief(c), out);
-        if (!c->given[OPTION_MODEL] && !k->own_json)
+        if (!c->given[OPTION_MODEL] && !c->given[OPTION_PROGRAM] && !k->own_json)
             (k->models.count ? print_run_models : print_detected_model)(k, out);
         if (order_lost)
             print_fitted(
@@ -556,6 +583,9 @@ int command_check(struct cli *c) {
     harrow_result *r = NULL;
     const char *html = c->given[OPTION_HTML];
     int status = EXIT_USAGE;
+    if (c->given[OPTION_PROGRAM] && (c->given[OPTION_MODEL] || c->given[OPTION_CONSISTENCY] ||
+                                     c->given[OPTION_INITIAL] || c->given[OPTION_ORDER] || c->given[OPTION_MEMORY]))
+        return cli_usage(c, "--program cannot be combined with --model, --consistency, --initial, --order or --memory");
     if (html && result_check_writable(html, &e)) return cli_fail(status, c, &e);
     if (load_input(c, &k, &e) || !(r = check_history(c, &k, &e))) {
         cli_fail(status, c, &e);

@@ -145,8 +145,8 @@ static int longest_name(const struct check_result *checks, size_t count) {
 
 void print_explanations(const struct cli *c, const struct check_result *checks, size_t count, bool cuts) {
     for (const struct check_result *k = checks; k < checks + count; k++) {
-        if ((k->verdict != VERDICT_INVALID && !check_has(k, TRAIT_SHOWS_OUTPUT)) || !k->explanation || !*k->explanation)
-            continue;
+        bool has_output = k->is_custom || check_has(k, TRAIT_SHOWS_OUTPUT);
+        if ((k->verdict != VERDICT_INVALID && !has_output) || !k->explanation || !*k->explanation) continue;
         struct excerpt x = {"    ", SIZE_MAX};
         if (cuts && k->verdict != VERDICT_VALID) x = (struct excerpt){"    ", EXPLANATION_LINES, true, k->table_line};
         fprintf(cli_out(c), "\n%s:\n", k->name);

@@ -27,7 +27,8 @@ static void repeat_all_checks(const struct facts *f, struct check_options limits
     struct buffer note = {0};
     for (size_t i = 0; i < c.count; i++)
         if (c.items[i].source && is_lua_check(c.items[i].source))
-            buffer_printf(&note, "%s%s", note.size ? ", " : "checks in Lua keep the result that they had in the run: ",
+            buffer_printf(&note, "%s%s",
+                          note.size ? ", " : "checks in Lua and check programs keep their results from the run: ",
                           c.items[i].result.name);
     out->note = (char *)note.data;
     take_results(&c, f->history, out);
@@ -57,8 +58,8 @@ static void repeat_history_checks(struct script *script, const struct target *ta
     if (c.count == 0 && own_rule)
         checks_insert(&c, 0,
                       check_result_new(own_rule, VERDICT_UNKNOWN,
-                                       "a check in Lua cannot be repeated; `harrow show` "
-                                       "prints its result, and --model applies a model"),
+                                       "a check in Lua cannot be repeated, nor can a check program; `harrow show` "
+                                       "prints its result, and --model or --program applies another check"),
                       0);
     for (size_t i = 0; i < c.count; i++) result_require_evidence(&c.items[i].result);
     take_results(&c, h, out);
@@ -111,7 +112,7 @@ static struct check_result stored_doubt(struct rundb *s, const struct run_info *
  *| release](releases.md#promises-of-compatibility), or if its facts are damaged. `harrow check RUN` then applies
  *| only the scenario's built-in models to the history. It cannot repeat checks such as `available`.
  *|
- *| - If the scenario checks its history only in Lua, the verdict is unknown.
+ *| - If the scenario checks its history only in Lua or with programs, the verdict is unknown.
  *| - If the scenario does not check its history, or no longer loads, harrow chooses a model.
  *| - The verdict is at best unknown if an error ended the run, or if a check that was not valid could not be
  *|   repeated. The `stored` check then quotes the earlier result. */

@@ -5,6 +5,8 @@
  * deterministic, and addresses cannot be printed. Instructions and memory are limited. Errors name file and line. */
 #pragma once
 
+#include <signal.h>
+
 #include "base/json.h"
 #include "base/notes.h"
 #include "checkers/checkers.h"
@@ -102,6 +104,13 @@ static inline bool service_has(const struct service_check *k, uint32_t traits) {
     return builtin_checks[k->kind].traits & traits;
 }
 
+#define CHECK_PROGRAM_TIMEOUT_NS (60 * NS_PER_S)
+struct check_program { /* the facts of a run omit it, so judging them again cannot execute it */
+    const char *const *argv;
+    const char *directory; /* in which it runs */
+    uint64_t timeout_ns;
+};
+
 struct scenario_check {
     enum { CHECK_LINEARIZABLE, CHECK_LUA, CHECK_MODEL, CHECK_NAMED, CHECK_SERVICE } kind;
     const char *name;
@@ -110,6 +119,7 @@ struct scenario_check {
     bool of_service;         /* for CHECK_LUA: it checks availability, not safety */
     int lua_index;           /* for CHECK_LUA and CHECK_MODEL: the argument of script_check or script_check_model */
     struct service_check service;
+    struct check_program program; /* a CHECK_LUA with an argv runs this in place of a function */
 };
 static inline bool is_custom_check(const struct scenario_check *k) {
     return k->kind == CHECK_LUA && !k->of_service;
@@ -153,6 +163,7 @@ struct scenario { /* the plain data of a scenario; the script owns it */
     const char *lacked_setting; /* the first one that it names and its target lacks, or NULL */
     struct scenario_check *checks;
     size_t checks_count;
+    const char *check_directory; /* the absolute path in which check programs run; NULL if it has none */
     struct expectation *expectations;
     size_t expectations_count;
     struct regression regression;
@@ -271,9 +282,13 @@ char *script_drawn_text(const struct script *s, struct bytes text);
 bool script_uses_up(const struct script *s, const char *parameter);
 /* Runs the Lua check of that index on the finished history. */
 void script_check(struct script *s, int lua_index, const struct history *h, struct check_result *out);
+/* Runs a check program on the finished history. If it gives no proper answer, the verdict is unknown. `interrupts` may
+ * be NULL. */
+void script_check_program(const char *name, const struct check_program *p, const struct history *h,
+                          const volatile sig_atomic_t *interrupts, struct check_result *out);
 
-/* Loads a file that returns a model for the linearizability search (docs/reference/checks.md). The model's index is 0.
- * Returns NULL with e set if loading fails. */
+/* Loads a file that returns a model for the linearizability search, or a check function (docs/reference/checks.md). Its
+ * index is 0. Only a function is listed among the scenario's checks. Returns NULL with e set if loading fails. */
 struct script *script_load_model(const char *name, struct bytes text, struct error *e);
 /* Checks linearizability with the model of that index. If the model fails or hits a limit, the verdict is unknown. */
 void script_check_model(struct script *s, int lua_index, const struct history *h, const struct check_options *o,

@@ -124,7 +124,12 @@ static void scenario_check_run(const struct judge *j, const struct history *h, c
         service_judge(j->facts, &k->service, out);
         out->lacks_input = out->not_exercised;
         break;
-    case CHECK_LUA: script_check(j->script, k->lua_index, h, out); break;
+    case CHECK_LUA:
+        if (k->program.argv)
+            script_check_program(k->name, &k->program, h, j->interrupts, out);
+        else
+            script_check(j->script, k->lua_index, h, out);
+        break;
     case CHECK_MODEL: script_check_model(j->script, k->lua_index, h, &o, out); break;
     case CHECK_NAMED: run_named_check(j->facts, h, k, o, out); break;
     }
@@ -132,12 +137,6 @@ static void scenario_check_run(const struct judge *j, const struct history *h, c
         free(out->detail);
         out->detail = xstrdup("interrupted before it reached a verdict");
         out->not_exercised = false;
-    }
-    if (k->kind == CHECK_LUA && out->ops_count && !out->explanation) {
-        struct buffer table = {0};
-        check_print_ops(h, out->ops, out->ops_count, &table);
-        buffer_append(&table, "", 1);
-        out->explanation = (char *)table.data;
     }
     if (!out->name) out->name = xstrdup(k->name ? k->name : "check");
     if (!out->detail) out->detail = xstrdup("");

@@ -192,6 +192,11 @@ static uint32_t non_members_at(lua_State *L, const struct history *h, uint64_t t
     return members.voters ? first_nodes(MEMBERS_MAX) & ~(uint32_t)members_all(&members) : 0;
 }
 
+/* Whether the function comes from the file of `harrow check --model`, which says nothing about a cluster. */
+static bool lacks_cluster(lua_State *L) {
+    return script_of(L)->scenario.world.nodes == 0;
+}
+
 static void push_partition_sides(lua_State *L, const uint32_t *links, uint32_t non_members) {
     uint32_t cut[NODES_MAX] = {0};
     uint32_t nodes = script_of(L)->scenario.world.nodes, sides[NODES_MAX], seen = non_members;
@@ -223,6 +228,7 @@ static int view_sides(lua_State *L) {
     const struct history *h = checked_history(L);
     uint64_t time_ns = (uint64_t)seconds_argument(L, 2, "history:sides", 0);
     uint32_t cut[NODES_MAX] = {0};
+    if (lacks_cluster(L)) script_fail(L, "history:sides works only in a run, and not in `harrow check`");
     script_charge(L, h->faults_count);
     for (uint32_t i = 0; i < h->faults_count && h->faults[i].start_ns <= time_ns; i++) {
         const struct fault_scope *scope = checked_fault_scope(L, i);
@@ -315,6 +321,8 @@ static int view_roles(lua_State *L) {
  *|   end) } */
 static int view_faults(lua_State *L) {
     const struct history *h = checked_history(L);
+    if (lacks_cluster(L) && h->faults_count)
+        script_fail(L, "history:faults works only in a run, and not in `harrow check`");
     lua_createtable(L, (int)h->faults_count, 0);
     for (uint32_t i = 0; i < h->faults_count; i++) {
         const struct fault_record *fault = &h->faults[i];
@@ -444,9 +452,34 @@ static void set_verdict(struct check_result *out, enum verdict verdict, const ch
     out->detail = xformat("%s%s%s", reason, *reason && *left_out ? "; " : "", left_out);
 }
 
+uint32_t *checked_operations(const struct history *h, uint32_t *count) {
+    uint32_t *ops = xmalloc((h->count + (size_t)1) * sizeof *ops);
+    *count = 0;
+    for (uint32_t op = 0; op < h->count; op++) /* a last call that writes explains what later reads return */
+        if (!h->extra[op] || !operation_is_read(h, op)) ops[(*count)++] = op;
+    return ops;
+}
+
+uint32_t answered_operations(const struct history *h) {
+    uint32_t answered = 0;
+    for (uint32_t op = 0; op < h->count; op++) answered += !h->extra[op] && history_answered(h, op);
+    return answered;
+}
+
+void explain_offending_ops(const struct history *h, struct check_result *out) {
+    struct buffer text = {0};
+    if (!out->ops_count) return;
+    if (out->explanation) {
+        buffer_printf(&text, "%s\n", out->explanation);
+        result_mark_table(out, &text);
+    }
+    check_print_ops(h, out->ops, out->ops_count, &text);
+    free(out->explanation);
+    out->explanation = buffer_text(&text);
+}
+
 /* A function that did not count has judged the operations that the system answered, unless it left something out. */
 static void pass_with_evidence(const struct script *s, struct check_result *out) {
-    const struct history *h = s->checked_history;
     if (out->judged_what) {
         result_pass(out, JUDGED(out->judged, out->judged_what));
     } else if (out->left_out_count) {
@@ -454,9 +487,7 @@ static void pass_with_evidence(const struct script *s, struct check_result *out)
     } else if (s->check_named_nothing && !s->check_saw_op) {
         result_pass(out, JUDGED(0, "matching operations"));
     } else {
-        uint32_t answered = 0;
-        for (uint32_t op = 0; op < h->count; op++) answered += !h->extra[op] && history_answered(h, op);
-        result_pass(out, JUDGED(answered, "answered operations"));
+        result_pass(out, JUDGED(answered_operations(s->checked_history), "answered operations"));
     }
 }
 
@@ -502,10 +533,7 @@ void script_check(struct script *s, int lua_index, const struct history *h, stru
     }
     assert(out->name);
     s->checked_history = h;
-    s->checked_ops = xmalloc((h->count + (size_t)1) * sizeof *s->checked_ops);
-    s->checked_count = 0;
-    for (uint32_t op = 0; op < h->count; op++) /* a last call that writes explains what later reads return */
-        if (!h->extra[op] || !operation_is_read(h, op)) s->checked_ops[s->checked_count++] = op;
+    s->checked_ops = checked_operations(h, &s->checked_count);
     s->check_result = out;
     s->check_named_nothing = s->check_saw_op = false;
     prng_seed(&s->check_prng, s->seed, STREAM_CHECK);
@@ -513,5 +541,6 @@ void script_check(struct script *s, int lua_index, const struct history *h, stru
         set_verdict(out, VERDICT_UNKNOWN, e.text);
     s->checked_history = NULL;
     free(s->checked_ops);
+    explain_offending_ops(h, out);
     result_require_evidence(out);
 }

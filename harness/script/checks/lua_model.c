@@ -295,16 +295,30 @@ void model_check_table(lua_State *L, int at, const char *what) {
     fields_end(&f);
 }
 
+/* The check has the name of its file, without the directory and the extension. */
+static void list_check_function(struct script *s) {
+    const char *slash = strrchr(s->name, '/'), *file = slash ? slash + 1 : s->name, *dot = strrchr(file, '.');
+    char *name = xformat("%.*s", (int)(dot && dot > file ? (size_t)(dot - file) : strlen(file)), file);
+    const struct scenario_check check = {.kind = CHECK_LUA, .name = script_keep(s, name)};
+    s->scenario.checks = arena_copy(&s->arena, &check, sizeof check);
+    s->scenario.checks_count = 1;
+    free(name);
+}
+
 static int load_model_protected(lua_State *L) {
     struct script *s = script_of(L);
     lua_settop(L, 0);
     lua_newtable(L);
     script_run_file(L);
-    if (!lua_istable(L, -1)) {
-        script_fail_at(L, 0, "a model must return a table: return { init = ..., step = ... }, not %s",
+    if (lua_isfunction(L, -1))
+        list_check_function(s);
+    else if (lua_istable(L, -1))
+        model_check_table(L, lua_gettop(L), "the model");
+    else
+        script_fail_at(L, 0,
+                       "a model must return a table (return { init = ..., step = ... }), and a check must return a "
+                       "function (return function(history) ... end), not %s",
                        describe_value(L, -1));
-    }
-    model_check_table(L, lua_gettop(L), "the model");
     lua_rawseti(L, 1, 1);
     s->checks_ref = luaL_ref(L, LUA_REGISTRYINDEX);
     return 0;

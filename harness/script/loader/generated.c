@@ -5,7 +5,8 @@
  *   text         the Lua source, which uses only the public API
  *   parameters   those that had been declared when the part was complete
  *   sets         the keys of --set that had been read by then, as the keys of an object
- *   choices      scenario.choices_json, if any */
+ *   choices      scenario.choices_json, if any
+ * check_programs.c adds the string "check_directory". */
 #include "harness/script/loader/loader.h"
 
 static json_t *make_record(const struct script *s, const char *text) {

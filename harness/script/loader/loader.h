@@ -41,3 +41,6 @@ void params_override_settings(lua_State *L, int table); /* writes the values of 
 /* Adds the table at `at` to scenario.choices_json. For a parameter, it has the set of the names that the seed chose. */
 void params_add_choices(lua_State *L, int at);
 void params_finish(lua_State *L); /* refuses an unused --set, and sets scenario.options_json */
+
+struct check_program check_program_read(lua_State *L, int at); /* from the table with `argv` */
+void check_programs_locate(struct fields *f);                  /* after checks_read */

@@ -166,8 +166,8 @@ static int new_named_check(lua_State *L) {
 }
 
 /*| @function check(name, definition?) -> Check
- *| Checks the history with one of the [models](models.md) that `harrow models` lists, or with [your own
- *| function](checks.md#a-check-in-lua).
+ *| Checks the history with one of the [models](models.md) that `harrow models` lists, with [your own
+ *| function](checks.md#a-check-in-lua), or with [your own program](checks.md#a-check-as-a-program).
  *|
  *| The verdict is unknown if the model does not support the workload's operations.
  *|
@@ -175,8 +175,8 @@ static int new_named_check(lua_State *L) {
  *| `list-append` with the `append` workload, and `rw-register` with the `register` workload. For `rw-register`, no
  *| value may be written twice, so do not set the workload's `values` option or add deletes to its `mix`.
  *| @arg name string -- the name of the model, or a name for your own check
- *| @arg definition table<string, any>|(fun(history: History): boolean?, string?, integer[]?) -- the model's options,
- *|   which `harrow models NAME` shows, or your function
+ *| @arg definition table<string, any>|CheckProgram|(fun(history: History): boolean?, string?, integer[]?) -- the
+ *|   model's options, which `harrow models NAME` shows, or your program, or your function
  *| @example check("rw-register", { consistency = "causal" }) */
 static int new_lua_check(lua_State *L) {
     lua_settop(L, 2);
@@ -186,8 +186,11 @@ static int new_lua_check(lua_State *L) {
         script_fail(L, "check: expected the name of a check, as in check(\"sessions\"), or a name and a function, as "
                        "in check(\"name\", function(history) ... end)");
     }
-    if (named) return new_named_check(L);
-    push_new_check(L, CHECK_LUA, script_keep(script_of(L), lua_tostring(L, 1)));
+    bool is_program = type == LUA_TTABLE && lua_getfield(L, 2, "argv") != LUA_TNIL;
+    lua_settop(L, 2);
+    if (named && !is_program) return new_named_check(L);
+    struct check_program program = is_program ? check_program_read(L, 2) : (struct check_program){0};
+    push_new_check(L, CHECK_LUA, script_keep(script_of(L), lua_tostring(L, 1)))->program = program;
     lua_pushvalue(L, 2);
     lua_setiuservalue(L, -2, 1);
     return 1;

@@ -329,6 +329,7 @@ void scenario_read(lua_State *L) {
     fields_boolean(&f, "early_stop", &out->early_stop);
     read_nemeses(&f);
     checks_read(&f);
+    check_programs_locate(&f);
     read_spares(&f, &out->world);
     read_twins(&f, out);
     world_settings_read(&f, &out->world);

@@ -492,6 +492,21 @@ static char *pinned_target(const struct plan *p) {
     return xstrdup(given); /* a pragma cannot quote */
 }
 
+/* The new file is not in the directory of the original scenario. A regression test moves with its project, so it gets a
+ * relative path. */
+static void put_check_directory(struct buffer *out, const struct plan *p) {
+    const char *directory = p->origin->scenario->check_directory;
+    if (!directory) return;
+    char *base = p->test_path ? absolute_folder_of(p->test_path) : NULL, *inside = xformat("%s/.", directory);
+    char *path = base ? relative_path(base, inside) : xstrdup(inside);
+    size_t size = strlen(path);
+    put_string(out, "  directory = ", bytes_of(path, size > strlen("/.") ? size - strlen("/.") : size));
+    buffer_printf(out, ",\n");
+    free(path);
+    free(inside);
+    free(base);
+}
+
 static void put_pragma(struct buffer *out, const struct plan *p, struct run_options o) {
     char *target = pinned_target(p);
     o.target = target;
@@ -519,6 +534,7 @@ struct run_options plan_write(const struct plan *p, struct buffer *out) {
     buffer_printf(out, "%s min_ops = 1%s,\n", standalone ? "," : CHANGES_BEGIN "\n ",
                   p->world.stable ? ", stable = true" : "");
     if (!standalone) put_regression(out, p);
+    if (!standalone) put_check_directory(out, p);
     if (!standalone)
         buffer_printf(out, "  %s = %u,\n", slots, p->world.spares); /* the default depends on the nemeses */
     if (!standalone && p->origin->scenario->needs & NEEDS_DISKS && !target_of(o.target)->runs_in_process)
