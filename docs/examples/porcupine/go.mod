@@ -1,0 +1,10 @@
+module porcupine-check
+
+go 1.19
+
+require (
+	github.com/anishathalye/porcupine v1.3.1
+	harrow v0.0.0
+)
+
+replace harrow => ../../../targets/clients/go
