@@ -4,6 +4,7 @@
 
 #include "base/lua/schema.h"
 #include "targets/own_code.h"
+#include "targets/runtime/client_events.h"
 #include "targets/runtime/schema/tests_field.h"
 #include "targets/runtime/target_file.h"
 
@@ -77,6 +78,8 @@ struct state {
     const struct third_party_target *target;
     const struct third_party_cluster *cluster; /* borrowed; NULL while the file is only checked */
     const struct third_party_io *io;           /* NULL in real time */
+    struct third_party_pool *pool;             /* NULL unless a slot or a poller has this state */
+    uint32_t caller;                           /* then its index among the slots, which the pollers follow */
     uint64_t steps;                            /* how many more hook calls the current call gets, in simulated time */
     size_t memory_bytes;
     struct arena scratch;          /* for the table that was read last */
@@ -299,6 +302,7 @@ struct third_party_pool {
     struct slot *slots;
     uint32_t slots_count;
     int event_fd;
+    struct shared_program *shared_program; /* NULL unless the file has `client` */
     /* Set once an operation had a string in its argument. Until then, a result such as "5" is converted to the number
      * 5, because some systems store only strings. */
     _Atomic bool texts;
@@ -309,6 +313,7 @@ struct third_party_pool {
     uint32_t pollers_count;
     uint64_t healed_ns, deadline_ns; /* see third_party_recovery_begins; 0 until then */
     struct epochs epochs;
+    struct client_events client_events;
     struct answered_state { /* the answers of status() that third_party_take_states has not passed on yet */
         struct state_report report;
         uint64_t time_ns;

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/thread.h"
+#include "targets/runtime/modules/client_program.h"
 
 #define WORK_BLOCK_BYTES 1024
 #define CALL_WITHOUT_IO_NS NS_PER_MS /* the simulated duration of a call without I/O */
@@ -112,13 +113,14 @@ struct third_party_pool *third_party_pool_new(const struct third_party_target *t
     bool failed = (p->event_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) < 0;
     for (; p->slots_count < slots && !failed; p->slots_count++) {
         struct slot *sl = &p->slots[p->slots_count];
-        sl->pool = p;
+        sl->pool = sl->state.pool = p;
+        sl->state.caller = p->slots_count;
         sl->state.client = p->slots_count + 1;
         pthread_cond_init(&sl->wake, NULL);
         sl->cancel_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
         failed = sl->cancel_fd < 0;
     }
-    if (!failed) failed = poll_init(p) != 0;
+    if (!failed) failed = poll_init(p) || shared_program_open(p);
     if (!failed) return p;
     error_set(e, "%s: cannot open a file descriptor for each of %u clients: %s; increase `ulimit -n`", t->file_name,
               slots, strerror(errno));
@@ -149,6 +151,8 @@ void third_party_pool_free(struct third_party_pool *p) {
         pthread_cond_destroy(&sl->wake);
         if (sl->cancel_fd >= 0) close(sl->cancel_fd);
     }
+    shared_program_close(p);
+    client_events_free(&p->client_events);
     for (struct work *w = p->done, *next; w; w = next) {
         next = w->next;
         work_free(w);

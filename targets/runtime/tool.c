@@ -32,6 +32,11 @@ bool tool_take_status(struct tool_process *p, int *status) {
               : waitpid(p->pid, &raw, WNOHANG) != p->pid)
         return false;
     *status = WIFSIGNALED(raw) ? 128 + WTERMSIG(raw) : WEXITSTATUS(raw);
+    for (ssize_t count = 1; p->io && p->report && count > 0;) {
+        char chunk[4096];
+        count = recv(p->status_fd, chunk, sizeof chunk, MSG_DONTWAIT);
+        if (count > 0) buffer_append(p->report, chunk, (size_t)count);
+    }
     forget_process(p);
     return true;
 }

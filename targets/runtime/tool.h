@@ -7,6 +7,8 @@ struct tool_process {
     const struct third_party_io *io; /* NULL in real time */
     int pid;                         /* 0 unless it has started, and has not been reaped */
     int status_fd;                   /* while it has a pid: becomes readable at its exit */
+    /* If set, gets what the simulated kernel knows of a crash, as the bytes of a struct process_crash. */
+    struct buffer *report;
 };
 
 int tool_start(struct tool_process *p, const struct third_party_cluster *c, const struct third_party_tool *tool,

@@ -11,6 +11,7 @@
 #include "base/lua/bundle.h"
 #include "base/lua/inherit.h"
 #include "base/lua/order.h"
+#include "targets/runtime/modules/client_program.h"
 
 static int raise_undeclared_global(lua_State *L) {
     static const char *const absent[] = {"io", "package", "debug", "load", "loadfile", "dofile", "xpcall"};
@@ -208,7 +209,22 @@ static int raise_mistake(lua_State *L) {
     return lua_error(L);
 }
 
+/* Returns the number of the client whose operation this is, or 0. */
+static int client_number(lua_State *L) {
+    lua_pushinteger(L, state_of(L)->route ? state_of(L)->client : 0);
+    return 1;
+}
+
 void client_program_open(lua_State *L) {
+    static const luaL_Reg runtime[] = {{"client_number", client_number},
+                                       {"report_exit", client_report_exit},
+                                       {"report_overdue", client_report_overdue},
+                                       {"report_exception", client_report_exception},
+                                       {"shared_greeting", shared_program_greeting},
+                                       {"shared_next_id", shared_program_next_id},
+                                       {"shared_ask", shared_program_ask},
+                                       {"shared_stop", shared_program_stop},
+                                       {NULL, NULL}};
     int file = lua_gettop(L);
     lua_Debug client;
     if (lua_getfield(L, file, "client") == LUA_TFUNCTION) {
@@ -219,7 +235,8 @@ void client_program_open(lua_State *L) {
         lua_pushinteger(L, client.linedefined);
         lua_pushcclosure(L, raise_mistake, 1);
         lua_pushcfunction(L, inherit_keys_for_lua);
-        lua_call(L, 4, 1);
+        luaL_newlib(L, runtime);
+        lua_call(L, 5, 1);
         lua_setfield(L, LUA_REGISTRYINDEX, "harrow.start_client");
     }
     lua_settop(L, file);

@@ -12,8 +12,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/file.h"
 #include "base/secrets.h"
+#include "targets/runtime/modules/client_program.h"
 #include "targets/runtime/tool.h"
 
 #define CHILD_PROCESS_TYPE "program"
@@ -30,6 +30,7 @@ struct child_process {
     struct buffer out[2];
     size_t written; /* bytes of the input that were written */
     size_t logged;  /* bytes at the start of the standard error's buffer that are in the log */
+    struct client_event exit; /* what is known so far, in case it is a client program */
 };
 
 static void close_child_fd(struct child_process *r, int i) {
@@ -42,6 +43,8 @@ static void stop_child(struct child_process *r) {
     tool_kill(&r->process);
     buffer_free(&r->out[0]);
     buffer_free(&r->out[1]);
+    buffer_free(&r->exit.log);
+    buffer_free(&r->exit.crash);
     r->logged = 0;
 }
 
@@ -66,6 +69,8 @@ static int start_child(struct child_process *r, struct third_party_tool tool, st
         error_set(e, "%s: cannot create its streams: %s", tool.argv[0], strerror(errno));
     else
         failed = tool_start(&r->process, c, &tool, e);
+    r->process.report = &r->exit.crash;
+    r->exit.from_ns = state_now(r->state);
     for (int i = 0; i < made; i++) close(child_ends[i]);
     return failed;
 }
@@ -232,13 +237,12 @@ static void log_errors(struct child_process *r) {
     const struct state *s = r->state;
     struct buffer *b = &r->out[ERRORS - 1];
     read_output(r, ERRORS);
-    if (b->size > r->logged && s->cluster->commands.log_folder) {
-        char *path = s->client ? xformat("%s/client%u.log", s->cluster->commands.log_folder, s->client)
-                               : xformat("%s/programs.log", s->cluster->commands.log_folder);
-        FILE *log = fopen(path, "ae");
-        bool written = log && fwrite(b->data + r->logged, b->size - r->logged, 1, log) == 1;
-        if (file_close(log) || !written) fprintf(stderr, "harrow: cannot write %s: %s\n", path, strerror(errno));
-        free(path);
+    if (b->size > r->logged) {
+        struct bytes text = bytes_of(b->data + r->logged, b->size - r->logged);
+        char name[24] = "programs";
+        if (s->client) snprintf(name, sizeof name, "client%u", s->client);
+        client_log_append(s->cluster, name, text);
+        last_words_add(&r->exit.log, text);
     }
     if (b->size > ERRORS_KEPT_BYTES) { /* what is kept begins at a line, unless the last one is too long */
         size_t cut = b->size - ERRORS_KEPT_BYTES, line = first_line_size(b, cut - 1);
@@ -260,6 +264,10 @@ static int program_send(lua_State *L) {
     state_contact(r->state, NODE_NONE);
     if (r->ends[INPUT] < 0) return state_failure(L, "lost", false);
     const char *failure_code = state_send(r->state, r->ends[INPUT], bytes_of(text, size), deadline_ns, &sent);
+    if (!failure_code) {
+        r->exit.from_ns = state_now(r->state);
+        r->exit.log.size = 0;
+    }
     return send_results(L, failure_code, sent);
 }
 
@@ -317,6 +325,19 @@ static int program_close(lua_State *L) {
     struct child_process *r = luaL_checkudata(L, 1, CHILD_PROCESS_TYPE);
     log_errors(r);
     stop_child(r);
+    return 0;
+}
+
+int client_report_exit(lua_State *L) {
+    struct child_process *r = luaL_checkudata(L, 1, CHILD_PROCESS_TYPE);
+    const struct state *s = r->state;
+    r->exit.time_ns = state_now(s);
+    r->exit.client = s->route ? s->client : 0;
+    r->exit.status = (int)lua_tointeger(L, 2);
+    r->exit.was_ready = lua_toboolean(L, 3);
+    r->exit.after_unknown = lua_toboolean(L, 4);
+    client_event_add(s->pool, r->exit);
+    r->exit = (struct client_event){0};
     return 0;
 }
 

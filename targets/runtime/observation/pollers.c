@@ -46,6 +46,8 @@ int poll_init(struct third_party_pool *p) {
         p->pollers[i] = (struct poller){.pool = p, .node = i, .transfer_to = NODE_NONE, .answer.leader = NODE_NONE};
         p->pollers[i].cluster = &p->cluster;
         p->pollers[i].state.polls = true;
+        p->pollers[i].state.pool = p;
+        p->pollers[i].state.caller = p->slots_count + i;
         p->pollers[i].vacant = i < p->cluster.size && i >= p->cluster.size - p->cluster.spares;
         if ((p->pollers[i].cancel_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) < 0) return -1;
         p->pollers_count++;

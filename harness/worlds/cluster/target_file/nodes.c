@@ -61,6 +61,7 @@ static int open_nodes(struct cluster *c, struct error *e) {
     uint32_t slots_per_node = f->members ? 1 : third_party_has_pods(f->file) ? POD_SLOTS : 0;
     upkeep_open(c, c->config.clients + slots_per_node * c->config.nodes);
     uint32_t slots = f->upkeep.first_slot + (target_task(t, 0) ? TASKS_MAX : 0);
+    h->ops->enter(h, (uint8_t)c->config.nodes); /* where a shared client program runs */
     if (!(f->pool = third_party_pool_new(f->file, &h->layout, slots, e))) return -1;
     cluster_clients_open(c);
     if (h->ops->watch_calls && h->ops->watch_calls(h, third_party_pool_fd(f->pool), e)) return -1;
