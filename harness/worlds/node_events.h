@@ -63,6 +63,23 @@ struct node_failure { /* what a third-party node wrote to its log or its file of
     uint64_t log_offset;
 };
 
+struct client_incident {       /* a client program has exited by itself, or has not answered an operation in time */
+    uint64_t from_ns, time_ns; /* when it last got a request, and when harrow noticed; 0 before the run began */
+    uint32_t client;           /* from 1; 0 if the program was not serving one client */
+    bool is_overdue;           /* otherwise it has exited, and the rest describes that */
+    uint8_t status;            /* the exit status, or 128 + the signal */
+    uint8_t crash_signal;      /* or 0 */
+    bool is_memory_error, was_ready;
+    bool after_unknown; /* its last answer was "info" */
+    struct failure_place place;
+};
+
+struct client_incidents {
+    struct client_incident *list; /* the world owns it */
+    size_t count;
+    bool is_shared; /* one program has served all clients */
+};
+
 enum delivery_kind {
     DELIVERY_WRITE_ERROR, /* a write or a sync failed, or the disk was found full */
     DELIVERY_READ_ERROR,

@@ -292,6 +292,7 @@ struct world_activity {          /* what the nodes have done; the run only reads
     uint32_t liars;                  /* mask of the nodes that have had the fault `lie` */
     struct disk_effects disks;
     struct test_events tests;
+    struct client_incidents clients;
     struct node_states states;     /* the world owns its lists */
     struct metric_points metrics;  /* and this one */
     struct node_failure *failures; /* in the order of time; the world owns them */

@@ -33,7 +33,7 @@ bool tool_take_status(struct tool_process *p, int *status) {
         return false;
     *status = WIFSIGNALED(raw) ? 128 + WTERMSIG(raw) : WEXITSTATUS(raw);
     for (ssize_t count = 1; p->io && p->report && count > 0;) {
-        char chunk[4096];
+        char chunk[16384];
         count = recv(p->status_fd, chunk, sizeof chunk, MSG_DONTWAIT);
         if (count > 0) buffer_append(p->report, chunk, (size_t)count);
     }

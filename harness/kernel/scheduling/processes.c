@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 
 #include "harness/kernel/scheduling/scheduling.h"
+#include "nemesis/process/crash.h"
 
 /* Returns false if the thread is not stopped: it is then on its way already. */
 bool continue_exit(pid_t tid) {
@@ -59,6 +60,7 @@ static void collect_program(struct program *p) {
     int status = collect(p->pid);
     bool is_main = k->tracer->main[host][number] == p->pid;
     if (p->status_fd >= 0) send(p->status_fd, &status, sizeof status, MSG_NOSIGNAL);
+    if (p->crash) send(p->status_fd, p->crash, sizeof *p->crash, MSG_NOSIGNAL);
     k->scheduler->caller_has_work |= p->is_tool && !is_caller_host(k, host);
     threads_wake(k, host, WAIT_VFORK, (uint64_t)p->pid);
     program_remove(p);

@@ -71,6 +71,7 @@ void program_remove(struct program *p) {
     go_forget_epoll(p);
     close(p->pidfd);
     if (p->status_fd >= 0) close(p->status_fd);
+    free(p->crash);
     free(p->watched);
     free(p->schedule);
     free(p);

@@ -138,6 +138,7 @@ struct program {             /* one traced process */
     pid_t inner_pid;     /* as the node sees it; 0 until it is needed */
     int pidfd;
     int status_fd; /* the socket to which a tool's exit status is sent, or -1 */
+    struct process_crash *crash; /* of such a tool, to be sent after its status; or NULL */
     uint8_t host;
     uint8_t number;   /* of the main process that it is or descends from */
     uint32_t threads; /* live threads */

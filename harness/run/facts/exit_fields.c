@@ -49,10 +49,29 @@ static const struct field delivery_fields[] = {
     {FIELD(delivery, kind, AS_INTEGER), .below = DELIVERY_KINDS},
     {0},
 };
+static const struct field client_incident_fields[] = {
+    {FIELD(client_incident, from_ns, AS_INTEGER)},
+    {FIELD(client_incident, time_ns, AS_INTEGER)},
+    {FIELD(client_incident, client, AS_INTEGER)},
+    {FIELD(client_incident, is_overdue, AS_FLAG)},
+    {FIELD(client_incident, status, AS_INTEGER)},
+    {FIELD(client_incident, crash_signal, AS_INTEGER)},
+    {FIELD(client_incident, is_memory_error, AS_FLAG)},
+    {FIELD(client_incident, was_ready, AS_FLAG)},
+    {FIELD(client_incident, after_unknown, AS_FLAG)},
+    {FIELD(client_incident, place, AS_OBJECT), place_fields},
+    {0},
+};
+static const struct field client_incidents_fields[] = {
+    {FIELD_LIST(client_incidents, list, count, AS_OBJECT), client_incident_fields},
+    {FIELD(client_incidents, is_shared, AS_FLAG)},
+    {0},
+};
 const struct field exit_facts_fields[] = {
     {FIELD_LIST(exit_facts, exits, exits_count, AS_OBJECT), exit_fields},
     {FIELD_LIST(exit_facts, failures, failures_count, AS_OBJECT), failure_fields},
     {FIELD_LIST(exit_facts, deliveries, deliveries_count, AS_OBJECT), delivery_fields},
+    {FIELD(exit_facts, clients, AS_OBJECT), client_incidents_fields},
     {FIELD(exit_facts, may_exit, AS_FLAG)},
     {FIELD(exit_facts, may_exit_joining, AS_FLAG)},
     {FIELD(exit_facts, has_target_file, AS_FLAG)},

@@ -77,6 +77,7 @@ void collect_exits(const struct runner *r, struct facts *f) {
                              .exits_count = r->seen.exits_count,
                              .failures = w->activity.failures,
                              .failures_count = w->activity.failures_count,
+                             .clients = w->activity.clients,
                              .may_exit = r->target->may_exit,
                              .may_exit_joining = r->target->may_exit_joining,
                              .has_target_file = r->target->text.size > 0,

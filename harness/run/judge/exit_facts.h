@@ -23,6 +23,7 @@ struct exit_facts {
     size_t failures_count;
     struct delivery *deliveries;
     size_t deliveries_count;
+    struct client_incidents clients;
 
     bool may_exit, may_exit_joining; /* as the target declares */
     bool has_target_file;

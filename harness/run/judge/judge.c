@@ -111,6 +111,9 @@ static void run_checks(const struct judge *j, struct check_list *c) {
                  recovery_has_diverged(f) ? 0 : of_progress);
     insert_check(c, c->count, members_check(f), f->recovery.members.has_conflict ? 0 : of_progress);
     add_check(c, tests_check(f));
+    /* A client program that fails also explains timed checks, but a node's crash may explain the client's. */
+    struct check_result clients = client_programs_check(f);
+    insert_check(c, clients.verdict == VERDICT_INVALID ? first_timed : c->count, clients, 0);
     add_crash_checks(f, c, first_timed);
     insert_check(c, c->count, load_check(f), f->load.checks_values ? 0 : TRAIT_IN_SUMMARY);
     add_check(c, crashes_check(f));

@@ -119,6 +119,7 @@ const char *cure_of_short_run(const struct facts *f); /* such as "set a longer -
 struct check_result crashes_check(const struct facts *f);
 struct check_result settings_check(const struct facts *f);
 struct check_result exits_check(const struct facts *f);
+struct check_result client_programs_check(const struct facts *f);
 struct check_result logs_check(const struct facts *f);
 struct check_result assertions_check(const struct facts *f);
 void name_log_line(struct check_result *out, enum cause_kind kind, const char *line);

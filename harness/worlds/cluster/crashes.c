@@ -95,6 +95,22 @@ const char *crashes_headline(struct cluster *c, struct bytes output) {
     return crash_name_exit(names_of(c, 0), &(struct exit_evidence){.log = output, .last_line = ""}).headline;
 }
 
+struct failure_place crashes_place(struct cluster *c, struct crash_names *names, struct exit_evidence evidence,
+                                   int signal, const struct process_crash *crash, bool *is_runtime_error) {
+    struct exit_frame frames[CRASH_FRAMES_MAX];
+    evidence.signal = signal_name(signal);
+    evidence.frames = frames;
+    evidence.frames_count = crash ? crash->frames_count : 0;
+    for (size_t i = 0; i < evidence.frames_count; i++) {
+        const struct crash_frame *f = &crash->frames[i];
+        frames[i] = (struct exit_frame){f->function, f->file, f->object, f->line, f->offset};
+    }
+
+    struct crash_name name = crash_name_exit(names, &evidence);
+    if (is_runtime_error) *is_runtime_error = name.is_runtime_error;
+    return place_of(c, name);
+}
+
 void crashes_name_exit(struct cluster *c, uint8_t program, const struct process_crash *crash, struct node_exit *x) {
     struct program_state *p = &c->node[x->node].program[program];
     const struct node_exit *child = &p->child_crash;
@@ -110,22 +126,15 @@ void crashes_name_exit(struct cluster *c, uint8_t program, const struct process_
     uint64_t from = MAX(p->log_start, p->log_explained);
     const struct node_failure *reason = find_reason(c, x->node, program, from);
     char *log = xmalloc(LAST_WORDS_BYTES), report[REPORT_BYTES];
-    struct exit_frame frames[CRASH_FRAMES_MAX];
     struct exit_evidence evidence = {.log = bytes_of(log, read_log_tail(path, from, log, LAST_WORDS_BYTES)),
                                      .failure = reason ? read_report(c, reason, report) : (struct bytes){0},
-                                     .last_line = x->last_line,
-                                     .signal = signal_name(crash ? crash->signal : x->signal),
-                                     .frames = frames,
-                                     .frames_count = crash ? crash->frames_count : 0};
-    for (size_t i = 0; i < evidence.frames_count; i++) {
-        const struct crash_frame *f = &crash->frames[i];
-        frames[i] = (struct exit_frame){f->function, f->file, f->object, f->line, f->offset};
-    }
+                                     .last_line = x->last_line};
     /* What the other processes of the program printed last says nothing about a child. */
     if (crash && crash->of_child) evidence.last_line = strsignal(crash->signal);
-    struct crash_name name = crash_name_exit(names_of(c, x->node), &evidence);
-    x->place = place_of(c, name);
-    if (name.is_runtime_error && x->subject == SUBJECT_OTHER && ended_with_error(x)) x->subject = SUBJECT_RUNTIME;
+    bool is_runtime_error;
+    int signal = crash ? crash->signal : x->signal;
+    x->place = crashes_place(c, names_of(c, x->node), evidence, signal, crash, &is_runtime_error);
+    if (is_runtime_error && x->subject == SUBJECT_OTHER && ended_with_error(x)) x->subject = SUBJECT_RUNTIME;
     free(log);
 
     struct stat st;

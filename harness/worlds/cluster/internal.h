@@ -358,6 +358,11 @@ void crashes_name_failures(struct cluster *c, uint64_t before_ns); /* sets the p
 void crashes_name_exit(struct cluster *c, uint8_t program, const struct process_crash *crash, struct node_exit *x);
 /* Returns the headline of the latest report of an exception or a panic in a command's output, or "". */
 const char *crashes_headline(struct cluster *c, struct bytes output);
+struct crash_names;
+struct exit_evidence;
+/* Adds the signal and the stack to the evidence, and names the exit. The last two arguments may be NULL. */
+struct failure_place crashes_place(struct cluster *c, struct crash_names *names, struct exit_evidence evidence,
+                                   int signal, const struct process_crash *crash, bool *is_runtime_error);
 void crashes_close(struct cluster *c);
 
 /* log_times.c */

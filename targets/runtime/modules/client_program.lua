@@ -210,11 +210,11 @@ for name, call in pairs(calls) do
   if file[name] == "client" then file[name] = call end
 end
 for name, task in pairs(type(file.upkeep) == "table" and file.upkeep or {}) do
-  if task == "client" then
-    file.upkeep[name] = function(cluster, node, arguments)
-      return outcome_of(ask(cluster, node, name, "", arguments == nil and json.null or arguments))
-    end
+  local function run(cluster, node, arguments)
+    return outcome_of(ask(cluster, node, name, "", arguments == nil and json.null or arguments))
   end
+  if task == "client" then file.upkeep[name] = run end
+  if type(task) == "table" and task.run == "client" then task.run = run end
 end
 
 if file.open ~= nil or file.close ~= nil then mistake("a target with 'client' has no 'open' and no 'close'") end

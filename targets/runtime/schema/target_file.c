@@ -265,12 +265,15 @@ const struct schema_field target_fields[] = {
      *| Returns the command of a [client program](target-file.md#client-programs), which runs the operations with the
      *| system's own driver. It replaces `open` and `close`.
      *|
-     *| harrow starts one copy of the program for each client, outside the nodes. The program does not run in the
-     *| target file's directory, so use `cluster.here` to name your files.
+     *| harrow starts one copy of the program for each client, or [one for all](target-file.md#a-shared-program),
+     *| outside the nodes. The program does not run in the target file's directory, so use `cluster.here` to name your
+     *| files. It also [answers other calls](target-file.md#other-calls-to-a-client-program), such as `setup` and
+     *| `status`, if you write `"client"` in place of their functions.
      *|
      *| - Print log messages to standard error. If a line on standard output is not a valid answer, the run's verdict
      *|   is unknown. After three invalid lines, harrow stops using the program.
      *| - If the program exits or does not answer in time, the outcome is `info`, and harrow restarts the program.
+     *|   Without a fault, [a crash or a hang](target-file.md#crashes-and-hangs-of-a-client-program) is a failure.
      *| - The program has 30 s to become ready. Its start-up time does not count towards the latency of any
      *|   operation.
      *| @example return {

@@ -38,11 +38,11 @@ PROMISES = {
     "serves_stale": FRESH,  # repeats its first answer to each read, except to a watch, which may lag
 }
 # A new check must be listed above or here.
-OTHERS = {"assertions", "available", "bank", "catches_up", "crashes", "echo", "exits", "expectations", "faults",
-          "fenced-mutex", "fencing", "invariants", "kept-alive", "lag", "latency", "load", "logs", "long-fork",
-          "members", "messages", "minority_refuses", "new_leader", "old-reads", "owned-mutex", "progress", "restored",
-          "sessions", "settings", "stable-latency", "stable_leader", "success", "throughput", "throughput_recovers",
-          "unique-ids", "write-skew"}
+OTHERS = {"assertions", "available", "bank", "catches_up", "client_programs", "crashes", "echo", "exits",
+          "expectations", "faults", "fenced-mutex", "fencing", "invariants", "kept-alive", "lag", "latency", "load",
+          "logs", "long-fork", "members", "messages", "minority_refuses", "new_leader", "old-reads", "owned-mutex",
+          "progress", "restored", "sessions", "settings", "stable-latency", "stable_leader", "success", "throughput",
+          "throughput_recovers", "unique-ids", "write-skew"}
 
 # A workload is two subjects: one with its own checks, and one that is only for `never_fails_over`.
 WORKLOAD = """return { workload = %s {}, checks = %s,

@@ -53,6 +53,9 @@ static inline uint64_t run_time_ns(const struct cluster *c, uint64_t host_ns) {
 struct host_program program_of_command(const struct third_party_command *command, const char *folder,
                                        const struct container_image *image);
 
+/* client_incidents.c. Adds to the world's activity. */
+void client_incidents_collect(struct cluster *c);
+
 /* states.c */
 void states_on_start(struct cluster *c, uint8_t node); /* call it after the old log is read, and before the start */
 void states_read_answers(struct cluster *c);

@@ -81,6 +81,7 @@ static void close_nodes(struct cluster *c) {
     third_party_free(f->file);
     free(c->world.tasks.list);
     free(f->upkeep.counts);
+    free(c->world.activity.clients.list);
     free(c->world.activity.states.list);
     free(c->world.activity.states.peers);
     free(f);
@@ -268,6 +269,7 @@ static void add_final_samples(struct cluster *c) {
     for (size_t i = 0; (text = third_party_moment(nodes_of(c)->file, i, &count)); i++)
         history_moment(c->world.caller.history, text, count);
     upkeep_on_run_end(c);
+    client_incidents_collect(c);
     tests_stop(c);
     states_read_answers(c);
 }
