@@ -137,7 +137,7 @@ struct program {             /* one traced process */
     pid_t pid, root_pid; /* root_pid is the process that the caller started: this one or an ancestor */
     pid_t inner_pid;     /* as the node sees it; 0 until it is needed */
     int pidfd;
-    int status_fd; /* the socket to which a tool's exit status is sent, or -1 */
+    int status_fd;               /* the socket to which a tool's exit status is sent, or -1 */
     struct process_crash *crash; /* of such a tool, to be sent after its status; or NULL */
     uint8_t host;
     uint8_t number;   /* of the main process that it is or descends from */

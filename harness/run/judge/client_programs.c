@@ -89,10 +89,9 @@ static void append_log(const struct facts *f, const struct client_incident *x, s
 
 static struct check_result describe_crash(const struct facts *f, const struct client_incident *x, size_t count) {
     const char *cause = x->place.cause ? x->place.cause : "no message";
-    struct check_result out =
-        check_result_new("client_programs", VERDICT_INVALID, "%zu crash%s without an excuse; the first at %.1f s: %s",
-                         count, count == 1 ? "" : "es", ns_to_seconds(x->time_ns),
-                         x->place.headline ? x->place.headline : cause);
+    struct check_result out = check_result_new(
+        "client_programs", VERDICT_INVALID, "%zu crash%s without an excuse; the first at %.1f s: %s", count,
+        count == 1 ? "" : "es", ns_to_seconds(x->time_ns), x->place.headline ? x->place.headline : cause);
     append_log(f, x, &out);
     format_cause(out.anomaly, sizeof out.anomaly, "%s%s", cause_kind_wording(CAUSE_CLIENT_CRASH, "").text, cause);
     format_crash(out.crash, out.name, CAUSE_CLIENT_CRASH, cause);
@@ -103,8 +102,9 @@ static struct check_result describe_crash(const struct facts *f, const struct cl
     else if (x->crash_signal && f->setup.machine.real_time)
         buffer_printf(&text, "harrow sees the stack at a signal only in simulated time; try --world sim.\n");
     buffer_printf(&text, "%s\n",
-                  x->is_memory_error ? "Nothing excuses a memory fault: no program has one on purpose."
-                                     : "If a crash is by design, add a pattern for it to may_crash in the target file.");
+                  x->is_memory_error
+                      ? "Nothing excuses a memory fault: no program has one on purpose."
+                      : "If a crash is by design, add a pattern for it to may_crash in the target file.");
     out.explanation = (char *)text.data;
     return out;
 }

@@ -15,11 +15,11 @@ int client_report_exception(lua_State *L); /* takes its text */
 int client_report_exit(lua_State *L);
 
 /* shared_program.c */
-int shared_program_open(struct third_party_pool *p); /* returns -1 and sets errno on failure */
+int shared_program_open(struct third_party_pool *p);   /* returns -1 and sets errno on failure */
 void shared_program_close(struct third_party_pool *p); /* after the last call has ended */
 void shared_program_report_overdue(struct third_party_pool *p);
 /* Takes the words of the command, separated by NUL, and a timeout. Starts the program unless it runs, and returns its
- * first line. A failure has the results of ChildProcess:receive, or is false and the reason if the program does not start. */
+ * first line. A failure has the results of ChildProcess:receive, or is false and why the program does not start. */
 int shared_program_greeting(lua_State *L);
 int shared_program_next_id(lua_State *L);
 /* Takes an id, its request, and a timeout. Returns the answer, or a failure like ChildProcess:receive. */

@@ -163,8 +163,9 @@ local function ask(cluster, node, f, key, value)
   if answer then return accept(answer, text) end
   stop()
   if word and not sent then return "fail", text end
-  if working and not has_answered then return "info", "timeout, and the client program has never answered; " .. FLUSH end
-  if working and seconds_left() <= timeout * (1 - MARGIN) then runtime.report_overdue(timeout - seconds_left()) end
+  if working and not has_answered then text = "timeout, and the client program has never answered; " .. FLUSH end
+  local waited = timeout - seconds_left()
+  if working and has_answered and waited >= timeout * MARGIN then runtime.report_overdue(waited) end
   return "info", text
 end
 

@@ -28,8 +28,8 @@ struct child_process {
     struct tool_process process;
     int ends[3]; /* harrow's ends of the program's three streams; each is -1 if closed */
     struct buffer out[2];
-    size_t written; /* bytes of the input that were written */
-    size_t logged;  /* bytes at the start of the standard error's buffer that are in the log */
+    size_t written;           /* bytes of the input that were written */
+    size_t logged;            /* bytes at the start of the standard error's buffer that are in the log */
     struct client_event exit; /* what is known so far, in case it is a client program */
 };
 

@@ -42,13 +42,13 @@ struct shared_program {
     pthread_mutex_t lock;
     pthread_t thread;
     bool has_reader, is_closing;
-    int wake_fd;                    /* tells the reader of a change */
-    struct buffer command;          /* its words, each with a NUL; empty unless a call wants the program to start */
-    bool must_stop, after_unknown;  /* it has broken the protocol; as in struct client_event */
+    int wake_fd;                   /* tells the reader of a change */
+    struct buffer command;         /* its words, each with a NUL; empty unless a call wants the program to start */
+    bool must_stop, after_unknown; /* it has broken the protocol; as in struct client_event */
     struct tool_process process;
-    int socket_fd, log_fd;          /* each is -1 if closed */
-    uint64_t give_up_ns;            /* when the program must be ready, or must have exited; otherwise UINT64_MAX */
-    struct buffer greeting, stray;  /* its first line, and one that answers no request; each with its newline */
+    int socket_fd, log_fd;         /* each is -1 if closed */
+    uint64_t give_up_ns;           /* when the program must be ready, or must have exited; otherwise UINT64_MAX */
+    struct buffer greeting, stray; /* its first line, and one that answers no request; each with its newline */
     struct buffer input, output, last_words, crash;
     uint64_t last_id;
     struct unanswered *unanswered;
@@ -402,7 +402,7 @@ int shared_program_ask(lua_State *L) {
     struct waiter *w = begin_wait(L, p, id);
     if (p->stray.size) {
         wake(w, WAITER_HAS_LINE, bytes_in(&p->stray));
-    } else if (!p->greeting.size || p->output.size > THIRD_PARTY_ANSWER_BYTES_MAX) { /* it has ended, or reads nothing */
+    } else if (!p->greeting.size || p->output.size > THIRD_PARTY_ANSWER_BYTES_MAX) { /* it has ended, or is stuck */
         wake(w, WAITER_LOST, bytes_str(""));
     } else {
         ARRAY_ROOM(p->unanswered, p->unanswered_count, p->unanswered_capacity);

@@ -31,7 +31,7 @@ def misbehave(request: dict[str, Any]) -> dict[str, Any] | None:
         send({"id": request["id"], "type": "info"})
         raise ValueError("on purpose")
     if bug == "unsupported":
-        return {"type": "fail", "error": "no function for 'write'", "unsupported": True}
+        return {"type": "fail", "error": "no function for 'put'", "unsupported": True}
     if bug == "stray":
         return {"type": "ok", "id": 0}
     return {"type": "info", "error": "KeyError: 7", "exception": True}
@@ -39,16 +39,16 @@ def misbehave(request: dict[str, Any]) -> dict[str, Any] | None:
 
 print("started", file=sys.stdout if form == "shared" else sys.stderr, flush=True)
 send({"type": "ready"})
-writes = 0
+puts = 0
 for request in map(json.loads, sys.stdin):
     f = request["f"]
     answer: dict[str, Any] | None = {"type": "ok", "value": None}
-    writes += f == "write"
-    if f == "write" and writes == 5 and bug != "none":
+    puts += f == "put"
+    if f == "put" and puts == 5 and bug != "none":
         answer = misbehave(request)
     elif f == "status":
         answer = {"type": "ok", "value": {"role": "leader", "term": None}}
-    elif f == "write":
+    elif f == "put":
         answer = {"type": "ok", "value": ['"id": 0']}
     else:
         print("asked", f, request.get("client"), file=sys.stderr, flush=True)

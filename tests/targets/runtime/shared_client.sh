@@ -16,14 +16,15 @@ return {
     local s = cluster.settings
     return { argv = { "python3", "-S", cluster.here .. "/client.py", s.form, s.bug }, shared = s.form == "shared" }
   end,
-  operations = { "write" },
+  operations = { "put" },
 }
 END
 sed 's/^  ready = .*/  setup = "client", ready = "client", status = "client", upkeep = { split = "client" },/' \
     idle.lua >calls.lua
 scenario() { # name, clients, more fields
-    echo "return { nodes = 1, time = 2, settle = 4, min_ops = 1, client = { timeout = 0.5 }, checks = {}, $3
-      workload = register { clients = $2, rate = 4 * $2, mix = { write = 1 } } }" >"$1.lua"
+    echo "return { nodes = 1, time = 2, settle = 4, min_ops = 1, client = { timeout = 0.5 }, $3
+      checks = { function() return true end },
+      workload = generator { clients = $2, gen.rate(8 * $2, gen.cycle { { f = 'put', key = 'k' } }) } }" >"$1.lua"
 }
 scenario quiet 1 ''
 scenario crowd 20 ''
@@ -31,7 +32,7 @@ scenario paused 1 'nemesis = function(cluster) cluster:during(process.pause(1), 
 scenario split 1 'nemesis = function(cluster) sleep(0.5) cluster:during(upkeep("split", 1), 0.5) end,'
 try() { # scenario, target, more arguments of harrow run...
     rm -rf store
-    run run "$1.lua" --target "./$2" "${@:3}" --seed 1 --out store --no-report
+    run run "$1.lua" --target "./$2" "${@:3}" --seed 1 --out store --no-report --verbose
 }
 
 try crowd idle.lua:bug=slow --repeat 2
@@ -41,14 +42,14 @@ expect_found "one copy serves all clients, and its standard output is logged" '^
 try quiet idle.lua:bug=exception
 expect_said "unhandled exceptions are counted" 0 'did not handle 1 exception; the first: KeyError: 7'
 try quiet idle.lua:bug=unsupported
-expect_said "an operation that the program lacks" 2 "no function for 'write'"
+expect_said "an operation that the program lacks" 2 "no function for 'put'"
 try quiet idle.lua:bug=stray
 expect_said "an answer to no request" 2 'exactly one answer'
 
 for form in shared own; do
     try split "calls.lua:form=$form"
     expect_found "$form: the program answers harrow's own calls" '^ready setup split$' \
-        "$(cat store/*/*.log | awk '$1 == "asked" && $2 != "read" {print $2}' | sort -u | xargs)"
+        "$(cat store/*/*.log | awk '$1 == "asked" {print $2}' | sort -u | xargs)"
     try paused "idle.lua:form=$form:bug=segfault"
     expect_said "$form: no fault excuses a memory error" 1 'client_programs +invalid .*SIGSEGV'
     try quiet "idle.lua:form=$form:bug=raise"
