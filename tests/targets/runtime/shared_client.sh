@@ -23,7 +23,7 @@ sed 's/^  ready = .*/  setup = "client", ready = "client", status = "client", up
     idle.lua >calls.lua
 scenario() { # name, clients, more fields
     echo "return { nodes = 1, time = 2, settle = 4, min_ops = 1, client = { timeout = 0.5 }, $3
-      checks = { function() return true end },
+      checks = { check('anything', function() return true end) },
       workload = generator { clients = $2, gen.rate(8 * $2, gen.cycle { { f = 'put', key = 'k' } }) } }" >"$1.lua"
 }
 scenario quiet 1 ''
