@@ -31,6 +31,9 @@ for _, folder in ipairs { "compose", "kubernetes", "translation" } do
 end
 files["docs/examples/pysyncobj"] = { read_globals = target }
 files["docs/examples/redisraft"] = { read_globals = target }
+-- `harrow target new --client` joins these into one file.
+files["targets/clients/projects/target.lua"] = { read_globals = { "client", "server" } }
+files["targets/clients/projects/*/commands.lua"] = { ignore = { "211/client", "211/server" } }
 files["targets/runtime"] = { read_globals = target }
 files["tests/harness/worlds/hosts/servers"] = { read_globals = target }
 files["tests/harness/worlds/cluster/servers"] = { read_globals = target }

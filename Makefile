@@ -54,10 +54,15 @@ check_library_sources := $(filter-out history/rundb/% history/figures/% history/
 	base/file.c base/memory_left.c base/embedded% base/program% base/json.c base/lua/% \
 	base/cluster/node_state.c base/cluster/host_names.c base/cluster/routes.c base/cluster/shape.c,\
 	$(filter base/% history/% checkers/%,$(sources)))
+# The libraries for client programs, without what their tools leave behind, and the projects that use them.
+client_libraries := $(wildcard $(addprefix targets/clients/,python/pyproject.toml python/harrow_client/*.py \
+	python/harrow_client/py.typed go/go.mod go/*.go java/pom.xml java/src/main/java/harrow/*.java \
+	typescript/package.json typescript/index.*))
+client_projects := $(shell find targets/clients/projects -type f -regex '.*\.\(lua\|py\|go\|mod\|java\|js\|json\)')
 # Text files that become part of the program.
 embedded_files := $(sort $(shell find harness reports -name '*.lua' -o -name '*.sh' -o -name '*.css' -o -name '*.js') \
 	$(shell find base nemesis scenarios targets/shipped targets/runtime targets/translation targets/compose \
-		targets/kubernetes -name '*.lua'))
+		targets/kubernetes -name '*.lua') $(client_libraries) $(client_projects))
 tests_named = $(sort $(shell find tests -name '$(1)' ! -path 'tests/toy/*' ! -path '*/servers/*' 2>/dev/null))
 test_sources := $(call tests_named,test_*.c)
 fuzz_sources := $(call tests_named,fuzz_*.c)
@@ -311,6 +316,8 @@ install: all ## install everything under PREFIX=/usr/local, the library in LIBDI
 	install -D -m 644 -t $(root)/share/harrow/scenarios scenarios/*.lua
 	install -D -m 644 -t $(root)/share/harrow/targets targets/shipped/*.lua
 	install -D -m 644 -t $(root)/share/harrow/targets/lib targets/shipped/lib/*.lua
+	for file in $(client_libraries:targets/%=%); do \
+		install -D -m 644 targets/$$file $(root)/share/harrow/$$file || exit; done
 	cp -R docs/examples $(root)/share/harrow && chmod -R u=rwX,go=rX $(root)/share/harrow/examples
 	rm -rf $(documentation)/docs $(documentation)/html
 	find README.md CONTRIBUTING.md LICENSE docs -type f -exec install -D -m 644 {} $(documentation)/{} ';'

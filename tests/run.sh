@@ -313,7 +313,7 @@ valgrind) plan='' ;;
 fuzz) plan='' goals=() timeout_s=$((fuzz_seconds + 120)) ;;
 lint)
     goals=()
-    plan=$(plan_tiers '.*' tests/project/{lint,format,layers,style,wording}.sh)
+    plan=$(plan_tiers '.*' tests/project/{lint,lint_clients,format,layers,style,wording}.sh)
     ;;
 esac
 if [[ $part =~ ^(check|chosen|coverage)$ && -z $plan ]]; then

@@ -37,6 +37,8 @@ expect_none "install: the installed program knows every target, and its file can
     done
     diff -r targets/shipped/lib "$top/share/harrow/targets/lib" 2>&1 || true
 )"
+expect_none "install: the libraries for client programs are installed" \
+    "$(diff -r -x projects -x __pycache__ targets/clients "$top/share/harrow/clients" 2>&1 || true)"
 expect_found "install: the definitions for editors are installed" '^function partition.isolate' \
     "$(cat "$top/share/harrow/lua/harrow.lua")"
 manual=$top/share/doc/harrow

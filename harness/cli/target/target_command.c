@@ -11,6 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "harness/cli/target/project.h"
 #include "harness/cli/target/rule_advice.h"
 #include "harness/cli/target/template.h"
 #include "harness/run/judge/service/service.h"
@@ -520,6 +521,7 @@ static void print_next_step(struct cli *c, const struct trial *t) {
 
 static int target_check(struct cli *c, const char *spec) {
     if (c->given[OPTION_IMAGE]) return cli_usage(c, "--image is for `target new`; write %s:image=IMAGE", spec);
+    if (c->given[OPTION_CLIENT]) return cli_usage(c, "--client is for `target new`");
     struct error e = {{0}};
     struct source source;
     if (cli_source_load(&source, SCENARIO, &e)) return cli_fail(EXIT_INTERNAL, c, &e);
@@ -538,6 +540,26 @@ static int target_check(struct cli *c, const char *spec) {
     return status;
 }
 
+static int new_project(struct cli *c, const char *folder, const char *name) {
+    if (c->given[OPTION_IMAGE])
+        return cli_usage(c, "--client writes a stand-in server, so leave out --image; add `image` to the file later");
+    struct error e = {{0}};
+    const struct project_language *language = project_language(c->given[OPTION_CLIENT], &e);
+    if (!language || project_write(folder, name, language, &e)) return cli_fail(EXIT_USAGE, c, &e);
+
+    FILE *out = cli_out(c);
+    fprintf(out, "Wrote %s, with a client program and a stand-in server. To try it:\n\n  cd %s\n", folder, folder);
+    if (language->build) fprintf(out, "  %s\n", language->build);
+    fprintf(out, "  harrow target check %s.lua --set nodes=1\n", name);
+    fprintf(out, "  harrow hunt --target ./%s.lua --set nodes=1 --for 30\n\n", name);
+    fprintf(out, "Then call your driver in %s, and start your server in %s.lua.\n", language->client, name);
+
+    char *path = xformat("%s/%s.lua", folder, name);
+    cli_print_json(c, json_pack("{s:o}", "file", json_text(path)));
+    free(path);
+    return EXIT_VALID;
+}
+
 static int target_new(struct cli *c, const char *argument) {
     size_t size = strlen(argument);
     if (size >= 4 && strcmp(argument + size - 4, ".lua") == 0) size -= 4;
@@ -550,6 +572,8 @@ static int target_new(struct cli *c, const char *argument) {
                            NAME_BYTES_MAX);
     } else if (strchr(stem, ':')) {
         status = cli_usage(c, "a target's path cannot contain ':', which begins its settings");
+    } else if (c->given[OPTION_CLIENT]) {
+        status = new_project(c, stem, name);
     } else if (template_write(path, name, c->given[OPTION_IMAGE], &e)) {
         status = cli_fail(EXIT_USAGE, c, &e);
     } else {

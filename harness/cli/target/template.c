@@ -66,7 +66,7 @@ static bool print_for_image(FILE *out, const char *line, const struct container_
     return true;
 }
 
-static void print_line(FILE *out, const char *line, const char *end, const char *name) {
+void template_print_line(FILE *out, const char *line, const char *end, const char *name) {
     for (const char *at; (at = strstr(line, PLACEHOLDER)) && at < end; line = at + strlen(PLACEHOLDER))
         fprintf(out, "%.*s%s", (int)(at - line), line, name);
     fprintf(out, "%.*s\n", (int)(end - line), line);
@@ -80,7 +80,7 @@ int template_write(const char *path, const char *name, const char *image_name, s
     if (!out) return error_set(e, "cannot write %s: %s", path, strerror(errno));
     const char *line = embedded_find("targets/runtime/schema/template.lua")->text;
     for (const char *end; (end = strchr(line, '\n')); line = end + 1)
-        if (!image || !print_for_image(out, line, image, path)) print_line(out, line, end, name);
+        if (!image || !print_for_image(out, line, image, path)) template_print_line(out, line, end, name);
     if (file_close(out) == 0) return 0;
     error_set(e, "cannot write %s: %s", path, strerror(errno));
     unlink(path);

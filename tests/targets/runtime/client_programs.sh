@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Client programs: those of docs/guides/your-own-system.md exactly as printed there, programs that crash or hang, and
-# the messages for mistakes. With the argument check-all, also the client in Go. HARROW names the program.
-# Tier: nightly real-time check-all
+# Client programs that use standard output, one for each client: plain_client.py, programs that crash or hang, and the
+# messages for mistakes. HARROW names the program.
+# Tier: nightly real-time
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
@@ -17,9 +17,20 @@ extract() { # file name: saves the block of code in the guide that has this name
 }
 
 extract store.py
-extract client.py
-extract store-with-client.lua
-mv store-with-client.lua store.lua
+cp "$tree/tests/targets/runtime/plain_client.py" client.py
+cat >store.lua <<'END'
+return {
+  doc = "store, with a client program",
+  shape = { leaders = "none", serves = "all" },
+  node = function(cluster, node)
+    return { argv = { "python3", cluster.here .. "/store.py", node.address, "log", "always" } }
+  end,
+  ready = function(cluster, node) return http.connect("http://" .. node.address .. ":8080"):get("/k/ready") == 404 end,
+  leader = function(cluster) return 1 end,
+  client = function(cluster) return { argv = { "python3", cluster.here .. "/client.py" } } end,
+  operations = { "read", "write", "cas" },
+}
+END
 cat >kill.lua <<'END'
 return {
   nodes = 1, time = 4, min_ops = 5,
@@ -31,12 +42,12 @@ END
 echo 'return { nodes = 1, time = 3, settle = 3, client = { timeout = 0.5 },
   workload = register { clients = 1, rate = 5, mix = { write = 1 } }, checks = { linearizable() } }' >writes.lua
 
-check_documented() { # language, target
-    run_anew kill.lua --target "$2" --repeat 2
-    expect_said "the client in $1 is valid in simulated time, loses its connection, and repeats" 0 \
+check_plain_client() {
+    run_anew kill.lua --target ./store.lua --repeat 2
+    expect_said "the client is valid in simulated time, loses its connection, and repeats" 0 \
         '^ +(failed|unknown): '
-    run_anew kill.lua --target "$2" --world local --time 6
-    expect_valid "the client in $1 is valid in real time"
+    run_anew kill.lua --target ./store.lua --world local --time 6
+    expect_valid "the client is valid in real time"
 }
 
 # Writes a client in sh, which starts faster than Python. It runs beside a node that does nothing.
@@ -118,18 +129,8 @@ check_mistakes() {
     expect_said "functions as operations" 254 "'operations' is a list of names"
 }
 
-check_documented Python ./store.lua
+check_plain_client
 check_failures
 check_slow_start
 check_mistakes
-if [ "${1:-check}" = check-all ]; then
-    cp "$tree/docs/examples/client.go" .
-    sed 's|"python3", cluster.here .. "/client.py"|cluster.here .. "/client"|' store.lua >go.lua
-    if command -v go >/dev/null; then
-        CGO_ENABLED=0 go build client.go
-        check_documented Go ./go.lua
-    else
-        skip "the client in Go: apt-get install golang-go"
-    fi
-fi
 finish

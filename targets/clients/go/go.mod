@@ -1,0 +1,3 @@
+module harrow
+
+go 1.19

@@ -1,0 +1,3 @@
+-- `here` is the directory of this file. Build the programs after each change: go build -o bin/ ./...
+local function client(here) return { here .. "/bin/client" } end
+local function server(here, address) return { here .. "/bin/server", address } end

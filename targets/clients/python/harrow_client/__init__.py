@@ -1,0 +1,10 @@
+"""Client programs and check programs for harrow.
+
+A client program passes one function for each operation to serve(). A check program passes one function to check().
+Values are what the module json gives and takes, except that a number with a fraction or an exponent is a Decimal.
+"""
+
+from ._check import Operation, Verdict, check
+from ._client import Handler, Outcome, Request, fail, ok, retry, serve, unknown
+
+__all__ = ["Handler", "Operation", "Outcome", "Request", "Verdict", "check", "fail", "ok", "retry", "serve", "unknown"]

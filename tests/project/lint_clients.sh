@@ -1,0 +1,83 @@
+#!/usr/bin/env bash
+# Runs the formatter, the linter and the type checker of each given language on its library in targets/clients, its
+# project and its test program. Each tool must also refuse a planted mistake. As in lint.sh, only the version that the
+# tree is checked with may judge. With `fix` before the languages, it formats the files and generates index.d.ts.
+# Tier: ci no-coverage python
+# Tier: nightly go java typescript
+# shellcheck disable=SC2317
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
+
+clients=$tree/targets/clients programs=$tree/tests/targets/clients/programs settings=$tree/tests/project/clients
+export NODE_PATH=/usr/share/nodejs GOPROXY=off GOTOOLCHAIN=local
+
+has() { # tool, pattern of its version
+    if ! command -v "$1" >/dev/null; then
+        skip "lint: $1 is not installed"
+    elif [[ -n ${2:-} && ! $("$1" --version 2>&1) =~ (^|[\ v])$2 ]]; then
+        skip "lint: the tree is checked with $1 $2, this is another version"
+    else
+        return 0
+    fi
+    return 1
+}
+
+# Runs a command on the copy of the files in this directory, and then again with a line added to one of them.
+judge() { # file, line with a mistake, command...
+    expect_none "lint: $language: $3 accepts the files" "$("${@:3}" 2>&1 || echo "status $?")"
+    cp "$1" "$temporary/saved"
+    printf '%s\n' "$2" >>"$1"
+    expect_found "lint: $language: $3 finds a planted mistake" "${1##*/}" "$("${@:3}" 2>&1 || true)"
+    cp "$temporary/saved" "$1"
+}
+
+lint_python() {
+    cp -r "$clients"/{python/harrow_client,projects/python/*.py} "$programs"/{conformance,../mock}.py .
+    ! has black 23 || judge client.py 'x=1' black --quiet --diff --line-length 120 .
+    ! has pyflakes3 2.5 || judge client.py 'print(tmie)' pyflakes3 .
+    ! has mypy 1.0 || judge client.py 'ok(node=1.5)' mypy --strict --no-error-summary .
+}
+fix_python() { black --quiet --line-length 120 "$clients" "$programs/.."; }
+
+lint_go() {
+    has go || return 0
+    cp -r "$clients"/projects/go/* "$programs/conformance.go" . && cp -r "$clients/go" harrow
+    judge client/main.go 'var  x = 1' gofmt -l .
+    judge client/main.go 'func f() { log.Printf("%d", "") }' go vet ./... harrow
+}
+fix_go() { gofmt -w "$clients" "$programs"; }
+
+run_checkstyle() { checkstyle -c "$settings/checkstyle.xml" "$@" 2>&1 | sed '/^Starting audit\|^Audit done\|^log4j/d'; }
+lint_java() {
+    cp "$clients"/{java/src/main/java/harrow,projects/java}/*.java "$programs"/*.java "$tree/.clang-format" .
+    ! has clang-format 14 || judge Client.java 'class  A {}' clang-format --dry-run ./*.java
+    ! has checkstyle 8.36 || judge Client.java 'class lower {}' run_checkstyle ./*.java
+    ! has javac 17 || judge Client.java 'class A { List raw; }' javac -Xlint:all -Werror -d classes ./*.java
+}
+fix_java() { find "$clients" "$programs" -name '*.java' -exec clang-format -i {} +; }
+
+run_eslint() { eslint --no-eslintrc --format=unix --config "$settings/eslintrc.json" "$@"; }
+tsc_options=(--strict --allowJs --checkJs --target es2022 --module es2022 --moduleResolution node "$settings/node.d.ts")
+declare_types() { tsc "${tsc_options[@]}" --declaration --emitDeclarationOnly --outDir "$2" "$1"; } # source, directory
+lint_typescript() {
+    cp "$clients"/projects/typescript/*.js "$programs"/*.js . && cp -r "$clients/typescript" harrow
+    ! has eslint 6.4 || judge client.js "ok('single')" run_eslint .
+    has tsc 4.8 || return 0
+    judge client.js 'serve({ read: () => 1 });' tsc "${tsc_options[@]}" --noEmit ./*.js
+    rm harrow/index.d.ts
+    expect_none "lint: typescript: the library's types are right, and index.d.ts has them ('fix' writes it)" \
+        "$(declare_types harrow/index.js harrow 2>&1 && diff {"$clients/typescript",harrow}/index.d.ts 2>&1)"
+}
+fix_typescript() {
+    (cd "$tree" && run_eslint --fix "$clients" "$programs")
+    rm -f "$clients/typescript/index.d.ts"
+    declare_types "$clients/typescript/index.js" "$clients/typescript"
+}
+
+action=lint
+[ "${1:-}" != fix ] || { action=fix && shift; }
+[ $# -gt 0 ] || set -- python go java typescript
+for language; do
+    mkdir "$temporary/$language" && cd "$temporary/$language"
+    "${action}_$language"
+done
+finish
