@@ -8,7 +8,7 @@ local scenario = {
   "in_turn", "message_names", "nodes_of", "spawn", "subset", "supports", "uniform", "upkeep_tasks", "use_settings",
   "given", "target_facts", "varied_settings",
   "append", "counter", "register", "set", "tests", "transactions",
-  "available", "check", "latency", "linearizable", "recovers",
+  "available", "check", "latency", "json", "linearizable", "recovers",
 }
 local function text_of(path) return assert(io.open(path)):read("*a") end
 local function add_names(text, pattern)

@@ -207,6 +207,8 @@ void result_require_evidence(struct check_result *out);
 /* For a built-in check that counted all successful operations: remarks if they only changed the state, as writes and
  * enqueues do. With needs_reads, it then judged nothing. Call it before result_require_evidence. */
 void result_require_reads(const struct history *h, const struct check_options *o, struct check_result *out);
+/* Built-in models know no VALUE_JSON. If `h` has one, starts an unknown result that says so, and returns true. */
+bool result_refuse_json(const struct history *h, const char *name, struct check_result *out);
 #define NOTHING_CHECKED "nothing could be checked" /* the reason of a result that this rule made unknown */
 /* Adds a clause to the reason: what the check dropped, guessed or ignored. It may be called before or after the verdict
  * is set. A clause that is repeated appears once. */

@@ -519,8 +519,22 @@ const struct checker *checker_guess(const struct history *h, bool consistency) {
     return NULL;
 }
 
+bool result_refuse_json(const struct history *h, const char *name, struct check_result *out) {
+    for (uint32_t op = 0; h->has_json && op < h->count; op++) {
+        if (h->argument[op].kind != VALUE_JSON && h->result[op].kind != VALUE_JSON) continue;
+        result_start(out, name);
+        result_set(out, VERDICT_UNKNOWN,
+                   "operation %u has an object, a boolean, a fraction or a wide integer in a value, which built-in "
+                   "models do not accept; use a check of your own",
+                   op);
+        return true;
+    }
+    return false;
+}
+
 void checker_check(const struct checker *c, const struct history *h, const struct check_options *o,
                    struct check_result *out) {
+    if (result_refuse_json(h, c->name, out)) return;
     if (c->measures_time)
         check_in_time_unit(c, h, o, out);
     else if (c->check)

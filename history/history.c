@@ -171,7 +171,7 @@ void history_clear(struct history *h) {
     h->count = h->pool_count = h->custom_count = h->faults_count = h->samples_count = h->moments_count = 0;
     h->pool_shared = h->tries_count = h->parts_count = h->unsent_count = h->loops = 0;
     h->parts_floor_ns = h->first_parts_ns = 0;
-    h->untimed = h->open_loop = h->faults_revised = false;
+    h->untimed = h->open_loop = h->faults_revised = h->has_json = false;
     h->file_unit_ns = h->clients = 0;
     if (h->lists_read.count) map64_clear(&h->lists_read);
     if (h->moment_of_text.count) map64_clear(&h->moment_of_text);
@@ -306,6 +306,11 @@ struct value history_field(const struct history *h, struct value map, const char
     return VALUE_OF_NIL;
 }
 
+struct value history_json(struct history *h, struct bytes text) {
+    h->has_json = true;
+    return (struct value){.kind = VALUE_JSON, .string = history_intern_bytes(h, text)};
+}
+
 struct value history_pair(struct history *h, struct value a, struct value b) {
     return history_list(h, (const struct value[]){a, b}, 2);
 }
@@ -315,6 +320,7 @@ bool history_value_equal(const struct history *h, struct value a, struct value b
     switch ((enum value_kind)a.kind) {
     case VALUE_NIL: return true;
     case VALUE_INT: return a.integer == b.integer;
+    case VALUE_JSON:
     case VALUE_STRING: return a.string == b.string;
     case VALUE_LIST: break;
     }
@@ -339,7 +345,7 @@ int history_value_order(const struct history *h, struct value a, struct value b)
     if (a.kind != b.kind) return a.kind < b.kind ? -1 : 1;
     if (a.kind == VALUE_NIL) return 0;
     if (a.kind == VALUE_INT) return a.integer < b.integer ? -1 : a.integer > b.integer;
-    if (a.kind == VALUE_STRING) return text_order(history_text_bytes(h, a.string), history_text_bytes(h, b.string));
+    if (a.kind != VALUE_LIST) return text_order(history_text_bytes(h, a.string), history_text_bytes(h, b.string));
     for (uint32_t i = 0; i < a.size && i < b.size; i++) {
         int order = history_value_order(h, h->pool[a.first + i], h->pool[b.first + i]);
         if (order) return order;

@@ -16,16 +16,19 @@ enum op_status { OP_PENDING, OP_OK, OP_FAIL, OP_INFO }; /* pending is checked li
 
 extern const char *const history_status_names[4]; /* by enum op_status */
 
-enum value_kind { VALUE_NIL, VALUE_INT, VALUE_STRING, VALUE_LIST };
+enum value_kind { VALUE_NIL, VALUE_INT, VALUE_STRING, VALUE_LIST, VALUE_JSON };
 
 /* A value of an operation: 16 bytes; strings are interned, lists are spans of the history's value pool and nest.
- * A CAS argument is a list of two. Within one history equal strings have equal ids. */
+ * A CAS argument is a list of two. Within one history equal strings have equal ids.
+ *
+ * VALUE_JSON is the interned text of a value that has a boolean, an object or another number anywhere in it. It is
+ * always a whole argument or result, and never an element of a list. */
 struct value {
     uint32_t kind; /* enum value_kind */
     uint32_t size; /* LIST: elements */
     union {
         int64_t integer;
-        uint32_t string; /* STRING: intern id */
+        uint32_t string; /* STRING and JSON: intern id */
         uint32_t first;  /* LIST: index of the first element in history.pool */
     };
 };
@@ -180,6 +183,7 @@ struct history {
     struct strings strings;  /* keys, string values, errors, names */
     uint32_t custom[256];    /* intern ids of custom functions */
     uint32_t custom_count;
+    bool has_json; /* false if no value is a VALUE_JSON */
 
     struct fault_record *faults;
     uint32_t faults_count, faults_capacity;
@@ -255,6 +259,7 @@ static inline bool history_integer(const struct history *h, struct value v, int6
 }
 struct value history_field(const struct history *h, struct value map, const char *name);    /* NIL if it has none */
 struct value history_list(struct history *h, const struct value *elements, uint32_t count); /* copies into the pool */
+struct value history_json(struct history *h, struct bytes text); /* the text must be valid, compact JSON */
 struct value history_pair(struct history *h, struct value a, struct value b);
 /* Returns the elements of `v` to the pool, as far as they are its latest ones and were added since pool_count was
  * `from`. Nothing else may refer to those, except later reads that share them; these keep their elements. */

@@ -341,6 +341,40 @@ bool json_skip(struct json *j, struct bytes *raw) {
     return true;
 }
 
+/* Returns the size of the token at the start of valid JSON. Sets *needs_text if json_value would change the token. */
+static size_t token_size(struct bytes text, bool *needs_text) {
+    size_t size = 1;
+    uint8_t first = *text.data;
+    if (first == '"') {
+        while (text.data[size] != '"') size += text.data[size] == '\\' ? 2 : 1;
+        return size + 1;
+    }
+    *needs_text |= first == '{' || first == 't' || first == 'f';
+    if (first != '-' && (first < '0' || first > '9')) return 1;
+
+    struct decimal d;
+    int64_t integer;
+    while (size < text.size && text.data[size] && strchr("0123456789.eE+-", text.data[size])) size++;
+    *needs_text |= !decimal_of(bytes_of(text.data, size), &d) || !decimal_integer(&d, &integer);
+    return size;
+}
+
+bool json_exact_value(struct json *j, struct value *out) {
+    struct bytes raw;
+    struct buffer compact = {0};
+    bool needs_text = false;
+    if (!json_skip(j, &raw)) return false;
+    for (size_t at = 0, size; at < raw.size; at += size) {
+        size = token_size(bytes_of(raw.data + at, raw.size - at), &needs_text);
+        if (raw.data[at] > ' ') buffer_append(&compact, raw.data + at, size);
+    }
+    if (needs_text) *out = history_json(j->h, bytes_of(compact.data, compact.size));
+    buffer_free(&compact);
+    if (needs_text) return true;
+    j->at = raw.data;
+    return json_value(j, out);
+}
+
 void json_print_u64(uint64_t number, struct buffer *out) {
     char text[20], *at = text + sizeof text;
     do *--at = (char)('0' + number % 10);
@@ -382,6 +416,11 @@ void history_value_print(const struct history *h, struct value v, struct buffer 
         json_print_u64(v.integer < 0 ? 0 - (uint64_t)v.integer : (uint64_t)v.integer, out);
         return;
     case VALUE_STRING: json_print_string(history_text_bytes(h, v.string), out); return;
+    case VALUE_JSON: {
+        struct bytes text = history_text_bytes(h, v.string);
+        buffer_append(out, text.data, text.size);
+        return;
+    }
     case VALUE_LIST: break;
     }
     buffer_append(out, "[", 1);

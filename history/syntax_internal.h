@@ -4,7 +4,7 @@
  * Others become strings in a canonical form, so that equal numbers give equal strings.
  *
  * In JSON, integers, strings, lists and null become values as they are; true and false become strings, and objects
- * become lists of [key value].
+ * become lists of [key value]. Only json_exact_value keeps these as they are.
  *
  * Strings of a history are bytes. What is not UTF-8 is written as lone surrogates, "\udc80" to "\udcff" for the bytes
  * 0x80 to 0xff (as Python's surrogateescape, PEP 383), and read back as those bytes: two different strings never
@@ -81,6 +81,8 @@ bool json_string_token(struct json *j, struct bytes *out);
 bool json_escape(struct json *j); /* decodes the escape after a backslash into `decoded` */
 bool json_u64(struct json *j, uint64_t *out);
 bool json_value(struct json *j, struct value *out);
+/* Like json_value, but whatever that would change becomes a VALUE_JSON. */
+bool json_exact_value(struct json *j, struct value *out);
 bool json_number(struct json *j, struct bytes text, struct value *out); /* false: the text is no number */
 bool json_intern(struct json *j, struct bytes text, struct value *out);
 /* Makes a list of the elements on the stack from `base` on, and removes them. */

@@ -146,7 +146,11 @@ static struct value op_micros(const struct history *h, uint32_t op) {
 
 /* Reads of a growing list differ at their ends. Printing all of each would take quadratic time. */
 static void value_print_briefly(const struct history *h, struct value v, struct buffer *out) {
-    enum { HEAD = 2, TAIL = 6 };
+    enum { HEAD = 2, TAIL = 6, JSON_BYTES_MAX = 400 };
+    if (v.kind == VALUE_JSON) {
+        text_excerpt(history_text_bytes(h, v.string), JSON_BYTES_MAX, out);
+        return;
+    }
     if (v.kind != VALUE_LIST || v.size <= 2 * (HEAD + TAIL)) {
         history_value_print(h, v, out);
         return;

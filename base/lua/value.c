@@ -3,6 +3,8 @@
 
 #include <lauxlib.h>
 
+#include "base/lua/number.h"
+
 /* Whether the key and the value on top of the stack are the length that table.pack stores. */
 static bool read_packed_size(lua_State *L, lua_Integer *size) {
     int is_integer;
@@ -56,6 +58,8 @@ int lua_value_read(lua_State *L, int at, uint32_t depth, struct lua_value_limits
         return out->size <= limits.size ? 0 : error_set(e, "the list has more than %zu elements", limits.size);
     default: break;
     }
+    if (number_text(L, at))
+        return error_set(e, "%.60s cannot be a value: it is not a whole number of 64 bits", number_text(L, at));
     return error_set(e, "a %s cannot be a value; use nil, a whole number, a string or a list of these",
                      luaL_typename(L, at));
 }

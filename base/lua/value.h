@@ -1,5 +1,6 @@
 /* Reads Lua values as the values of operations: nil, whole numbers, strings and lists of these. Scenarios, maps and
- * target files all use it, so they accept the same values. It refuses whatever it cannot represent. */
+ * target files all use it, so they accept the same values. It refuses whatever it cannot represent.
+ * A user's own operations can carry more: see exact_json.h. */
 #pragma once
 
 #include <lua.h>

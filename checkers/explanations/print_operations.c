@@ -93,6 +93,8 @@ struct phrase show_gap(const struct history *h, uint32_t earlier, uint32_t later
 static void print_up_to(const struct history *h, struct value v, size_t end, struct buffer *out) {
     if (v.kind == VALUE_STRING) {
         print_string(h, v.string, out);
+    } else if (v.kind == VALUE_JSON) {
+        text_excerpt(history_text_bytes(h, v.string), VALUE_PRINT_MAX, out);
     } else if (v.kind != VALUE_LIST) {
         history_value_print(h, v, out);
     } else {

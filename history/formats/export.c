@@ -105,9 +105,23 @@ static void edn_print(const struct exporter *x, struct value v, uint32_t depth, 
     }
 }
 
-static void put_value(struct exporter *x, const char *name, uint32_t key, struct value v) {
+static bool has_json(const struct history *h, uint32_t op) {
+    return h->has_json && (h->argument[op].kind == VALUE_JSON || h->result[op].kind == VALUE_JSON);
+}
+
+/* An import makes lists and strings of objects, booleans and fractions, unless their line has the mark exact_json. In
+ * EDN, the values of such a line are strings of JSON text. */
+static void put_value(struct exporter *x, const char *name, uint32_t op, struct value v) {
     struct buffer *b = &x->text;
+    uint32_t key = x->h->key[op];
     put_name(x, name);
+    if (x->edn && has_json(x->h, op)) {
+        struct buffer json = {0};
+        history_value_print(x->h, v, &json);
+        json_print_string(bytes_of(json.data, json.size), b);
+        buffer_free(&json);
+        return;
+    }
     if (!x->edn) {
         history_value_print(x->h, v, b);
         return;
@@ -128,7 +142,8 @@ static void put_operation(struct exporter *x, uint32_t op, const char *type, str
     put_word(x, "type", bytes_str(type));
     put_word(x, "f", bytes_str(history_function_name(h, h->f[op])));
     if (h->key[op] != NO_STRING && !x->keyed) put_text(x, "key", history_text_bytes(h, h->key[op]));
-    put_value(x, "value", h->key[op], value);
+    put_value(x, "value", op, value);
+    if (has_json(h, op)) put_true(x, "exact_json");
 }
 
 static void put_invocation(struct exporter *x, uint32_t op) {
@@ -173,7 +188,7 @@ static void put_completion(struct exporter *x, uint32_t op) {
     result.size -= after;
     bool is_result = value_is_result(h, op);
     put_operation(x, op, history_status_names[h->status[op]], is_result ? result : h->argument[op]);
-    if (!is_result && result.kind != VALUE_NIL) put_value(x, "result", h->key[op], result);
+    if (!is_result && result.kind != VALUE_NIL) put_value(x, "result", op, result);
     if (after) put_u64(x, "after", after);
     if (h->error[op] != NO_STRING) put_text(x, "error", history_text_bytes(h, h->error[op]));
     put_u64(x, "time", h->complete_ns[op]);
@@ -298,7 +313,7 @@ int history_export_with_models(const struct history *h, const struct run_models 
     if (format == FORMAT_JSONL) return put_all((struct exporter){.h = h, .models = models, .out = out}, e);
     if (format != FORMAT_EDN)
         return error_set(e, "harrow can write jsonl and edn, but not %s", history_format_name(format));
-    bool keyed = h->count > 0;
+    bool keyed = h->count > 0 && !h->has_json;
     for (uint32_t op = 0; keyed && op < h->count; op++) /* a pair is one level more */
         keyed = h->key[op] != NO_STRING && !is_deep(h, h->argument[op], 1) && !is_deep(h, h->result[op], 1);
     fprintf(out, ";; harrow: exact times%s\n", keyed ? ", keyed values" : "");

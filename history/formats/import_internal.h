@@ -282,6 +282,7 @@ enum field {
     FIELD_EXTRA_READ,
     FIELD_RESULT,
     FIELD_UNTIMED,
+    FIELD_EXACT_JSON,
     FIELD_NAME,
     FIELD_FAULT,
     FIELD_COLOUR,
@@ -301,7 +302,7 @@ struct line {
     uint32_t seen; /* a bit for each enum field */
     bool nemesis, key_is_number;
     struct bytes
-        raw[FIELD_COUNT + 1]; /* EDN: all fields. JSON: those from FIELD_RAW on; the last entry takes ignored ones */
+        raw[FIELD_COUNT + 1]; /* EDN: all fields. JSON: from FIELD_RAW on, and see read_field; the last takes the rest */
     char key_digits[24];
 };
 

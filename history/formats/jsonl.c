@@ -79,6 +79,15 @@ static bool read_time(struct events *ev, uint64_t *out) {
     return decimal_magnitude(&d, out) || events_decimal_time(ev, &d, out);
 }
 
+/* Keeps the text too, because a later field may ask for the exact value. */
+static bool read_value(struct json *j, struct line *l) {
+    json_space(j);
+    const uint8_t *start = j->at;
+    bool read = json_value(j, &l->event.value);
+    l->raw[FIELD_VALUE] = bytes_of(start, (size_t)(j->at - start));
+    return read;
+}
+
 static bool read_field(struct events *ev, struct line *l, enum field field) {
     struct json *j = &ev->json;
     struct bytes ignored;
@@ -90,7 +99,7 @@ static bool read_field(struct events *ev, struct line *l, enum field field) {
     case FIELD_TYPE: return read_type(ev, l);
     case FIELD_F: return read_function(j, l);
     case FIELD_KEY: return read_key(j, l);
-    case FIELD_VALUE: return json_value(j, &l->event.value);
+    case FIELD_VALUE: return read_value(j, l);
     case FIELD_TIME: return read_time(ev, &l->event.time_ns);
     default: return json_skip(j, &l->raw[field]);
     }
@@ -118,6 +127,14 @@ static bool read_line(struct events *ev, struct line *l) {
     return json_take(j, '}') ? true : json_expected(j, "',' or '}'");
 }
 
+static bool import_line(struct events *ev, struct line *l, uint32_t pool_count) {
+    if (line_has(l, FIELD_EXACT_JSON) && bytes_equal(l->raw[FIELD_EXACT_JSON], bytes_str("true"))) {
+        ev->h->pool_count = pool_count;
+        if (!line_value(ev, l, FIELD_VALUE, &l->event.value)) return false;
+    }
+    return line_import_json(ev, l, pool_count);
+}
+
 /* Returns the end of the last line that the fast path may read, which needs some readable bytes after the newline. The
  * result is cached, so that a long, incomplete line is searched only once. */
 static const uint8_t *fast_path_end(struct text *t) {
@@ -139,7 +156,7 @@ static bool import_by_fast_path(struct fast_path *fast, struct events *ev, struc
         uint32_t pool_count = ev->h->pool_count;
         ev->line++;
         const uint8_t *next = jsonl_fast_path_read(fast, ev, t->at, &l);
-        if (!next) {
+        if (!next || line_has(&l, FIELD_EXACT_JSON)) {
             ev->h->pool_count = pool_count;
             ev->line--;
             return true;
@@ -158,7 +175,7 @@ static bool import_rewritten(void *events) {
     struct events *ev = events;
     uint32_t pool_count = ev->h->pool_count;
     struct line l;
-    return read_line(ev, &l) && line_import_json(ev, &l, pool_count);
+    return read_line(ev, &l) && import_line(ev, &l, pool_count);
 }
 
 /* Imports one object, which may span lines. Returns 1, 0 if the file ends inside it, or -1. */
@@ -177,7 +194,7 @@ static int import_object(struct events *ev, struct text *t, struct error *e) {
         if (more <= 0) return more;
     }
     const uint8_t *past = j->at;
-    if (!(rewrites ? rewriter_take(ev->rewriter, ev, raw) : line_import_json(ev, &l, pool_count)))
+    if (!(rewrites ? rewriter_take(ev->rewriter, ev, raw) : import_line(ev, &l, pool_count)))
         return line_error(ev, t, ev->line, e);
     ev->line += text_newlines(t->at, past);
     t->at = past;

@@ -4,14 +4,31 @@
 const struct bytes line_field_names[FIELD_COUNT + 1] = {
 #define NAMED(text)                                                                                                    \
     { (const uint8_t *)(text), sizeof(text) - 1 }
-    [FIELD_PROCESS] = NAMED("process"), [FIELD_TYPE] = NAMED("type"),       [FIELD_F] = NAMED("f"),
-    [FIELD_KEY] = NAMED("key"),         [FIELD_VALUE] = NAMED("value"),     [FIELD_TIME] = NAMED("time"),
-    [FIELD_NODE] = NAMED("node"),       [FIELD_ERROR] = NAMED("error"),     [FIELD_INTENDED] = NAMED("intended"),
-    [FIELD_FINAL] = NAMED("final"),     [FIELD_RESULT] = NAMED("result"),   [FIELD_NAME] = NAMED("name"),
-    [FIELD_FAULT] = NAMED("fault"),     [FIELD_COLOUR] = NAMED("colour"),   [FIELD_AFFECTED] = NAMED("affected"),
-    [FIELD_OFFERED] = NAMED("offered"), [FIELD_ROLE] = NAMED("role"),       [FIELD_TERM] = NAMED("term"),
-    [FIELD_AFTER] = NAMED("after"),     [FIELD_START] = NAMED("start"),     [FIELD_END] = NAMED("end"),
-    [FIELD_INDEX] = NAMED("index"),     [FIELD_UNTIMED] = NAMED("untimed"), [FIELD_EXTRA_READ] = NAMED("extra_read"),
+    [FIELD_PROCESS] = NAMED("process"),
+    [FIELD_TYPE] = NAMED("type"),
+    [FIELD_F] = NAMED("f"),
+    [FIELD_KEY] = NAMED("key"),
+    [FIELD_VALUE] = NAMED("value"),
+    [FIELD_TIME] = NAMED("time"),
+    [FIELD_NODE] = NAMED("node"),
+    [FIELD_ERROR] = NAMED("error"),
+    [FIELD_INTENDED] = NAMED("intended"),
+    [FIELD_FINAL] = NAMED("final"),
+    [FIELD_RESULT] = NAMED("result"),
+    [FIELD_NAME] = NAMED("name"),
+    [FIELD_FAULT] = NAMED("fault"),
+    [FIELD_COLOUR] = NAMED("colour"),
+    [FIELD_AFFECTED] = NAMED("affected"),
+    [FIELD_OFFERED] = NAMED("offered"),
+    [FIELD_ROLE] = NAMED("role"),
+    [FIELD_TERM] = NAMED("term"),
+    [FIELD_AFTER] = NAMED("after"),
+    [FIELD_START] = NAMED("start"),
+    [FIELD_END] = NAMED("end"),
+    [FIELD_INDEX] = NAMED("index"),
+    [FIELD_UNTIMED] = NAMED("untimed"),
+    [FIELD_EXTRA_READ] = NAMED("extra_read"),
+    [FIELD_EXACT_JSON] = NAMED("exact_json"),
 #undef NAMED
 };
 
@@ -127,9 +144,25 @@ bool line_name(struct events *ev, const struct line *l, uint32_t field, struct b
     return (ev->kinds ? edn_name(&ev->json, out) : json_string_token(&ev->json, out)) || fail_field(ev, field);
 }
 
+static bool is_true(const struct line *l, enum field field) {
+    return line_has(l, field) && bytes_equal(l->raw[field], bytes_str("true"));
+}
+
+/* Reads a value of a line with the mark exact_json (export.c). The scanner is at the field. */
+static bool read_exact_value(struct events *ev, struct bytes text, struct value *out) {
+    if (ev->kinds && !edn_name(&ev->json, &text)) return false;
+    struct json inner = {.h = ev->h};
+    json_start(&inner, text);
+    bool read = (json_exact_value(&inner, out) && json_done(&inner)) || json_fail(&ev->json, "%s", inner.why.text);
+    json_free(&inner);
+    return read;
+}
+
 bool line_value(struct events *ev, const struct line *l, uint32_t field, struct value *out) {
     *out = VALUE_OF_NIL;
     if (!line_at(ev, l, field)) return true;
+    if (field != FIELD_KEY && is_true(l, FIELD_EXACT_JSON))
+        return read_exact_value(ev, l->raw[field], out) || fail_field(ev, field);
     return (ev->kinds ? edn_value(&ev->json, ev->kinds, out) : json_value(&ev->json, out)) || fail_field(ev, field);
 }
 
@@ -146,10 +179,6 @@ bool line_text(struct events *ev, const struct line *l, uint32_t field, uint32_t
 static uint8_t node_of(struct events *ev, const struct line *l) {
     struct bytes name;
     return line_name(ev, l, FIELD_NODE, &name) && name.data ? events_node(name) : NODE_NONE;
-}
-
-static bool is_true(const struct line *l, enum field field) {
-    return line_has(l, field) && bytes_equal(l->raw[field], bytes_str("true"));
 }
 
 static inline bool invoke(struct events *ev, struct line *l) {

@@ -220,22 +220,23 @@ static int row_error(struct loader *l, const char *what, int64_t number, const c
                      (long long)number, l->run, l->s->path, why);
 }
 
-static bool load_value(struct loader *l, sqlite3_stmt *row, int column, struct value *out) {
+static bool load_value(struct loader *l, sqlite3_stmt *row, int column, uint16_t f, struct value *out) {
     *out = VALUE_OF_NIL;
     if (column_is_null(row, column)) return true;
     json_start(&l->json, column_bytes(row, column));
-    return json_value(&l->json, out) && json_done(&l->json);
+    return (f < OP_CUSTOM ? json_value : json_exact_value)(&l->json, out) && json_done(&l->json);
 }
 
-/* Loads an operation's result, which may take its first elements from the list that an earlier operation returned. */
-static bool load_result(struct loader *l, sqlite3_stmt *row, int column, struct value *out) {
+/* Loads an operation's result, which may take its first elements from the list that an earlier operation returned.
+ * No object of a user looks like such a reference, because its keys are sorted: "first" would come before "of". */
+static bool load_result(struct loader *l, sqlite3_stmt *row, int column, uint16_t f, struct value *out) {
     const struct history *h = l->h;
     struct bytes text = column_bytes(row, column);
     uint32_t of, first;
     int prefix_size = 0;
-    if (text.size == 0 || text.data[0] != '{') return load_value(l, row, column, out);
+    if (text.size == 0 || text.data[0] != '{') return load_value(l, row, column, f, out);
     if (sscanf((const char *)text.data, RUNDB_LIST_SCAN_FORMAT, &of, &first, &prefix_size) != 2 || prefix_size == 0)
-        return false;
+        return f >= OP_CUSTOM && load_value(l, row, column, f, out);
     json_start(&l->json, bytes_of(text.data + prefix_size, text.size - (size_t)prefix_size));
     if (!json_value(&l->json, out) || out->kind != VALUE_LIST) return false;
     if (!json_take(&l->json, '}') || !json_done(&l->json)) return false;
@@ -272,8 +273,8 @@ static int load_op(void *ctx, sqlite3_stmt *row) {
     if (f == FUNCTION_NONE) return row_error(l, "operation", op, "more than 256 kinds of functions");
     int status = history_name_index(column_bytes(row, 4), history_status_names, 4);
     if (status < 0) return row_error(l, "operation", op, "status");
-    if (!load_value(l, row, 6, &argument)) return row_error(l, "operation", op, "argument");
-    if (!load_result(l, row, 7, &result)) return row_error(l, "operation", op, "result");
+    if (!load_value(l, row, 6, f, &argument)) return row_error(l, "operation", op, "argument");
+    if (!load_result(l, row, 7, f, &result)) return row_error(l, "operation", op, "result");
     if (intended_ns > invoke_ns || (op && invoke_ns < h->invoke_ns[op - 1]))
         return row_error(l, "operation", op, "invoke_ns");
     if ((status == OP_PENDING) != column_is_null(row, 10)) return row_error(l, "operation", op, "complete_ns");

@@ -5,7 +5,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/lua/value.h"
+#include "base/cluster/operations.h"
+#include "base/lua/exact_json.h"
+#include "base/lua/number.h"
 
 #define LIST_SIZE_MAX 1000000
 #define DEPTH_MAX 16
@@ -20,6 +22,7 @@ static void value_push(lua_State *L, const struct third_party_value *v, bool for
     switch (v->kind) {
     case THIRD_PARTY_INT: lua_pushinteger(L, v->integer); return;
     case THIRD_PARTY_STRING: lua_pushlstring(L, (const char *)v->string.data, v->string.size); return;
+    case THIRD_PARTY_JSON: exact_json_push(L, v->string); return;
     case THIRD_PARTY_LIST:
         lua_createtable(L, (int)v->list_size, 0);
         if (for_json) json_mark_array(L);
@@ -32,6 +35,27 @@ static void value_push(lua_State *L, const struct third_party_value *v, bool for
     }
 }
 
+/* Whether the user has named the operation, which can then carry any JSON. */
+static bool is_users_own(const char *f) {
+    uint16_t known = operation_named(f);
+    return known == OP_CUSTOM || strcmp(known_operations[known].name, f) != 0;
+}
+
+/* Marks the lists of the value on top of the stack, which value_push has made of `v`, where Lua would lose them: an
+ * empty list stays a list in json.encode, and one that ends in nil gets its length as n. */
+static void mark_lists(lua_State *L, const struct third_party_value *v) {
+    if (v->kind != THIRD_PARTY_LIST) return;
+    luaL_checkstack(L, 2, NULL);
+    json_mark_array(L);
+    for (uint32_t i = 0; i < v->list_size; i++, lua_pop(L, 1)) {
+        lua_rawgeti(L, -1, (lua_Integer)i + 1);
+        mark_lists(L, &v->list[i]);
+    }
+    if (v->list_size == 0 || v->list[v->list_size - 1].kind != THIRD_PARTY_NIL) return;
+    lua_pushinteger(L, v->list_size);
+    lua_setfield(L, -2, "n");
+}
+
 /* Returns whether the text is an integer in canonical form ("05" and "5 " are not), and sets *number. */
 static bool is_whole_number(const char *text, size_t size, int64_t *number) {
     char again[24];
@@ -39,14 +63,14 @@ static bool is_whole_number(const char *text, size_t size, int64_t *number) {
     return snprintf(again, sizeof again, "%lld", (long long)*number) == (int)size && memcmp(again, text, size) == 0;
 }
 
-/* Copies a Lua value into the work's memory. Unless the pool keeps texts, a string that is a whole number becomes that
- * number. `at` is an absolute stack index; pass 0 as depth. */
+/* Copies a Lua value into the work's memory. Unless the pool keeps texts or the request had a THIRD_PARTY_JSON, a string
+ * that is a whole number becomes that number. `at` is an absolute stack index; pass 0 as depth. */
 static int value_take(lua_State *L, int at, struct work *w, uint32_t depth, struct third_party_value *out,
                       struct error *e) {
     struct lua_value v;
     *out = (struct third_party_value){.kind = THIRD_PARTY_NIL};
     if (lua_value_read(L, at, depth, (struct lua_value_limits){LIST_SIZE_MAX, DEPTH_MAX}, &v, e)) return -1;
-    if (v.kind == LUA_VALUE_STRING && !w->pool->texts &&
+    if (v.kind == LUA_VALUE_STRING && !w->pool->texts && w->call.argument.kind != THIRD_PARTY_JSON &&
         is_whole_number((const char *)v.string.data, v.string.size, &v.integer))
         v.kind = LUA_VALUE_INTEGER;
 
@@ -68,13 +92,23 @@ static int value_take(lua_State *L, int at, struct work *w, uint32_t depth, stru
     return 0;
 }
 
-/* Takes the top value as the result, or raises an error. An object or a fraction may be what the system has answered,
- * so the failed call then has its JSON text as the result. */
+/* Takes the top value as the result, or raises an error. A built-in operation cannot return an object or a fraction. But
+ * that may be what the system has answered, so the failed call then has its JSON text as the result. */
 static void result_take(lua_State *L, struct work *w) {
     struct error e, unused;
     int at = lua_gettop(L);
+    if (is_users_own(w->call.f) && exact_json_is_needed(L, at, (struct lua_value_limits){LIST_SIZE_MAX, DEPTH_MAX})) {
+        struct bytes text;
+        if (exact_json_write(L, at, false, &text, &e)) luaL_error(L, "%s", e.text);
+        text.data = arena_copy(&w->memory, text.data, text.size);
+        w->result = (struct third_party_value){.kind = THIRD_PARTY_JSON, .string = text};
+        lua_pop(L, 1);
+        return;
+    }
+
     if (!value_take(L, at, w, 0, &w->result, &e)) return;
-    bool is_data = lua_type(L, at) == LUA_TNUMBER || (lua_istable(L, at) && lua_rawlen(L, at) <= LIST_SIZE_MAX);
+    bool is_data = lua_type(L, at) == LUA_TNUMBER || number_text(L, at) ||
+                   (lua_istable(L, at) && lua_rawlen(L, at) <= LIST_SIZE_MAX);
     lua_pushcfunction(L, json_encode);
     lua_pushvalue(L, at);
     if (is_data && lua_pcall(L, 1, 1, 0) == LUA_OK) value_take(L, lua_gettop(L), w, 0, &w->result, &unused);
@@ -299,7 +333,8 @@ static int open_connection(lua_State *L) {
  *| @option txn fun(c: any, key: string, steps: any[]): Outcome -- runs a [transaction](target-file.md#transactions).
  *|   The key is unused
  *| @option [string] fun(c: any, key: string, value: any): Outcome -- `set-add` adds the value to a set, which holds
- *|   each element once. A [generator](scenarios.md#generators) can also call operations that you name yourself */
+ *|   each element once. A [generator](scenarios.md#generators) can also call operations that you name yourself.
+ *|   These carry [any JSON](scenarios.md#values) */
 static int run_operation(lua_State *L) {
     struct work *w = lua_touserdata(L, 1);
     lua_settop(L, 0);
@@ -320,6 +355,7 @@ static int run_operation(lua_State *L) {
         arguments = 4;
     } else {
         value_push(L, &w->call.argument, false);
+        if (is_users_own(w->call.f)) mark_lists(L, &w->call.argument);
     }
     lua_call(L, arguments, 1);
     int outcome = lua_gettop(L);

@@ -170,7 +170,7 @@ int third_party_pool_fd(const struct third_party_pool *p) {
 
 static struct third_party_value copy_value(struct arena *a, const struct third_party_value *v) {
     struct third_party_value copy = *v;
-    if (v->kind == THIRD_PARTY_STRING) {
+    if (v->kind == THIRD_PARTY_STRING || v->kind == THIRD_PARTY_JSON) {
         copy.string = bytes_of(arena_copy(a, v->string.data, v->string.size), v->string.size);
     } else if (v->kind == THIRD_PARTY_LIST) {
         struct third_party_value *list = arena_alloc(a, v->list_size * sizeof *list);

@@ -297,9 +297,9 @@ int third_party_joining_preparation(const struct third_party_target *t, const st
                                     uint32_t node, struct third_party_preparation *out, struct error *e);
 int third_party_preparation_write(const struct third_party_preparation *p, const char *disk, struct error *e);
 
-/* A value of an operation: nil, an integer, a string, or a list of values. third_party_submit copies it; a result is
- * valid only during on_done. */
-enum third_party_kind { THIRD_PARTY_NIL, THIRD_PARTY_INT, THIRD_PARTY_STRING, THIRD_PARTY_LIST };
+/* A value of an operation: nil, an integer, a string, a list of values, or other JSON, whose canonical text is in
+ * `string`. third_party_submit copies it; a result is valid only during on_done. */
+enum third_party_kind { THIRD_PARTY_NIL, THIRD_PARTY_INT, THIRD_PARTY_STRING, THIRD_PARTY_LIST, THIRD_PARTY_JSON };
 struct third_party_value {
     enum third_party_kind kind;
     int64_t integer;

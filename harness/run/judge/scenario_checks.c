@@ -88,6 +88,7 @@ static struct check_result linearizable_check(const struct history *h, const cha
                                 "no built-in model supports all operations of this history; choose another check, or "
                                 "write a model in Lua");
     struct check_result out;
+    if (result_refuse_json(h, "linearizable", &out)) return out;
     check_linearizable(h, m, o, &out);
     result_require_reads(h, o, &out);
     return out;

@@ -40,10 +40,13 @@ static bool is_unchanged(lua_State *L, struct history *h, struct value v) {
 /* Returns whether *v changed. */
 static bool read_value(struct fields *f, const char *field, struct history *h, struct value *v) {
     if (!fields_any(f, field)) lua_pushnil(f->L);
-    bool changed = !is_unchanged(f->L, h, *v);
-    if (changed) *v = value_from_lua(f->L, -1, h, field);
+    struct value old = *v;
+    if (old.kind == VALUE_JSON)
+        *v = any_value_from_lua(f->L, -1, h, field);
+    else if (!is_unchanged(f->L, h, old))
+        *v = value_from_lua(f->L, -1, h, field);
     lua_pop(f->L, 1);
-    return changed;
+    return !history_value_equal(h, old, *v);
 }
 
 /* Reads a string, or an integer as its digits. */

@@ -194,7 +194,7 @@ end
 --| @option f string -- its name, such as `"read"`; every operation needs one
 --| @option key any -- its key
 --| @option value any -- its argument: an integer or a string for `"write"`, `{ expected, new }` for `"cas"`, and an
---|   integer for `"append"`, `"add"` and `"set-add"`
+--|   integer for `"append"`, `"add"` and `"set-add"`. An operation of your own takes [any JSON](scenarios.md#values)
 --| @option client integer = any free client -- the client that must run it
 --| @option time integer = at once -- its earliest start, in nanoseconds since the start of the run
 function ask(g, ctx)

@@ -113,7 +113,7 @@ static void read_operation(lua_State *L, int at, struct lua_generator *g, struct
     }
     lua_getfield(L, at, "value");
     if (!script_of(L)->built_in) script_of(L)->value_origin = operation_origin(L, at);
-    op->argument = value_from_lua(L, -1, h, "the generator's operation");
+    op->argument = (op->f < OP_CUSTOM ? value_from_lua : any_value_from_lua)(L, -1, h, "the generator's operation");
     const char *wrong = history_argument_wrong(op->f, op->argument);
     if (wrong)
         script_fail(L, "the generator returned the operation '%s', which %s", history_function_name(h, op->f), wrong);

@@ -7,6 +7,8 @@
 #include <lualib.h>
 #include <math.h>
 
+#include "base/lua/exact_json.h"
+
 #define PRINT_BYTES_MAX 1000
 #define TRUNCATION_MARK " [cut]"
 #define PRINTS_MAX 10000 /* limit on the printed lines that one run records */
@@ -380,6 +382,31 @@ static int charge_coroutine(lua_State *L) {
     return lua_tocfunction(L, lua_upvalueindex(1))(L);
 }
 
+/*| @function json.number(value) -> any [scenarios/values]
+ *| Returns an exact number, such as a decimal or an integer of 128 bits.
+ *| @arg value string|number -- the number, or its text as JSON writes it
+ *| @example assert(json.number "0.1" + json.number "0.2" == json.number "0.3")
+ *| @function json.object(fields?) -> table
+ *| Marks a table as an object, and returns it. You need this only if the table is empty, or has only the field `n`.
+ *| @arg fields table = {} -- the table to mark
+ *| @example print(json.object { n = 5 }.n)
+ *| @function json.array(list?) -> table
+ *| Marks a table as a list, and returns it. An empty table is a list even without the mark.
+ *| @arg list table = {} -- the table to mark
+ *| @example assert(#json.array() == 0)
+ *| @field json.null any
+ *| Stands for JSON's `null` inside a table. */
+static void open_json(lua_State *L) {
+    static const char *const types[] = {JSON_ARRAY_TYPE, JSON_OBJECT_TYPE};
+    exact_json_open(L);
+    lua_setfield(L, -2, "json");
+    for (size_t i = 0; i < sizeof types / sizeof *types; i++) { /* otherwise a scenario could add a finalizer */
+        luaL_getmetatable(L, types[i]);
+        set_boolean(L, "__metatable", false);
+        lua_pop(L, 1);
+    }
+}
+
 void sandbox_open_libraries(lua_State *L) {
     static const luaL_Reg coroutines[] = {{"create", charge_coroutine}, {"wrap", charge_coroutine}, {NULL, NULL}};
     push_library(L, luaopen_coroutine, coroutines);
@@ -387,4 +414,5 @@ void sandbox_open_libraries(lua_State *L) {
     open_strings(L);
     open_tables(L);
     open_random(L);
+    open_json(L);
 }

@@ -87,6 +87,7 @@ void mistakes_explain(char *text, size_t size);
 bool seconds_to_ns(double seconds, double low, int64_t *ns);
 int64_t seconds_argument(lua_State *L, int at, const char *what, double low); /* returns nanoseconds */
 struct value value_from_lua(lua_State *L, int at, struct history *h, const char *what);
+struct value any_value_from_lua(lua_State *L, int at, struct history *h, const char *what); /* accepts any JSON */
 void value_to_lua(lua_State *L, const struct history *h, struct value v);
 void text_to_lua(lua_State *L, const struct history *h, uint32_t id); /* pushes nil for NO_STRING */
 void nodes_to_lua(lua_State *L, uint32_t mask);                       /* pushes a list of node numbers, from 1 */

@@ -1,10 +1,10 @@
-/* Converts between Lua values and C values: the values of a history (nil, integers, strings and lists of them),
+/* Converts between Lua values and C values: the values of a history (nil, integers, strings, lists, and other JSON),
  * times, and sets of nodes. */
 #include "harness/script/sandbox/sandbox.h"
 
 #include <math.h>
 
-#include "base/lua/value.h"
+#include "base/lua/exact_json.h"
 
 #define LIST_ELEMENTS_MAX 10000
 
@@ -36,6 +36,18 @@ struct value value_from_lua(lua_State *L, int at, struct history *h, const char 
     return nested_value_from_lua(L, lua_absindex(L, at), h, what, 0);
 }
 
+struct value any_value_from_lua(lua_State *L, int at, struct history *h, const char *what) {
+    struct bytes text;
+    struct error e;
+    at = lua_absindex(L, at);
+    if (!exact_json_is_needed(L, at, (struct lua_value_limits){LIST_ELEMENTS_MAX, VALUE_DEPTH_MAX}))
+        return value_from_lua(L, at, h, what);
+    if (exact_json_write(L, at, false, &text, &e)) script_fail(L, "%s: %s", what, e.text);
+    struct value v = history_json(h, text);
+    lua_pop(L, 1);
+    return v;
+}
+
 void text_to_lua(lua_State *L, const struct history *h, uint32_t id) {
     struct bytes text = id == NO_STRING ? bytes_of(NULL, 0) : history_text_bytes(h, id);
     if (id == NO_STRING)
@@ -49,6 +61,7 @@ void value_to_lua(lua_State *L, const struct history *h, struct value v) {
     switch ((enum value_kind)v.kind) {
     case VALUE_INT: lua_pushinteger(L, v.integer); return;
     case VALUE_STRING: text_to_lua(L, h, v.string); return;
+    case VALUE_JSON: exact_json_push(L, history_text_bytes(h, v.string)); return;
     case VALUE_LIST: {
         bool ends_with_nil = v.size && h->pool[v.first + v.size - 1].kind == VALUE_NIL;
         lua_createtable(L, (int)v.size, ends_with_nil);

@@ -175,6 +175,47 @@ static void put_event(struct buffer *out, const struct plan *p, const struct jou
     buffer_printf(out, " },\n");
 }
 
+/* Copies a JSON string as a Lua string, and returns its end. Their escapes differ only in those with a code, which
+ * exact_json_write uses only for single bytes. */
+static const char *put_json_string(struct buffer *out, const char *at) {
+    buffer_append(out, at++, 1);
+    while (*at != '"') {
+        size_t size = *at != '\\' ? 1 : at[1] == 'u' ? 6 : 2;
+        if (size == 6)
+            buffer_printf(out, "\\x%.2s", at + 4);
+        else
+            buffer_append(out, at, size);
+        at += size;
+    }
+    buffer_append(out, at, 1);
+    return at + 1;
+}
+
+/* Writes the compact JSON value at `at` as Lua, and returns its end. */
+static const char *put_json(struct buffer *out, const char *at) {
+    if (*at == '"') return put_json_string(out, at);
+    if (*at != '[' && *at != '{') {
+        int size = (int)strcspn(at, ",]}");
+        bool is_literal = *at == 't' || *at == 'f' || (size <= 18 && strspn(at, "-0123456789") == (size_t)size);
+        buffer_printf(out, is_literal ? "%.*s" : *at == 'n' ? "json.%.*s" : "json.number \"%.*s\"", size, at);
+        return at + size;
+    }
+
+    bool is_object = *at++ == '{';
+    buffer_printf(out, is_object && (*at == '}' || strncmp(at, "\"n\":", 4) == 0) ? "json.object {" : "{");
+    while (*at != ']' && *at != '}') {
+        if (*at == ',') buffer_append(out, at++, 1);
+        buffer_printf(out, is_object ? " [" : " ");
+        if (is_object) {
+            at = put_json_string(out, at) + 1;
+            buffer_printf(out, "] = ");
+        }
+        at = put_json(out, at);
+    }
+    buffer_printf(out, " }");
+    return at + 1;
+}
+
 /* If `numbers` is not NULL, the integers are renumbered 1, 2, 3, ... in the order in which they first appear. */
 static void put_value(struct buffer *out, const char *before, const struct history *h, struct value v,
                       struct map64 *numbers) {
@@ -186,6 +227,10 @@ static void put_value(struct buffer *out, const char *before, const struct histo
     if (v.kind == VALUE_NIL) buffer_printf(out, "%snil", before);
     if (v.kind == VALUE_INT) buffer_printf(out, "%s%ld", before, v.integer);
     if (v.kind == VALUE_STRING) put_string(out, before, history_text_bytes(h, v.string));
+    if (v.kind == VALUE_JSON) {
+        buffer_printf(out, "%s", before);
+        put_json(out, history_text(h, v.string));
+    }
     if (v.kind != VALUE_LIST) return;
     buffer_printf(out, "%s{", before);
     for (uint32_t i = 0; i < v.size; i++) put_value(out, i ? ", " : " ", h, h->pool[v.first + i], numbers);

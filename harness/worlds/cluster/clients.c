@@ -81,6 +81,8 @@ static struct third_party_value to_third_party(const struct history *h, struct v
     if (v.kind == VALUE_INT) return (struct third_party_value){THIRD_PARTY_INT, v.integer};
     if (v.kind == VALUE_STRING)
         return (struct third_party_value){THIRD_PARTY_STRING, .string = history_text_bytes(h, v.string)};
+    if (v.kind == VALUE_JSON)
+        return (struct third_party_value){THIRD_PARTY_JSON, .string = history_text_bytes(h, v.string)};
     struct third_party_value *list = arena_alloc(a, (v.size + 1) * sizeof *list);
     for (uint32_t i = 0; i < v.size; i++) list[i] = to_third_party(h, h->pool[v.first + i], a);
     return (struct third_party_value){THIRD_PARTY_LIST, .list = list, .list_size = v.size};
@@ -92,6 +94,7 @@ static struct value from_third_party(struct history *h, const struct third_party
     if (v->kind == THIRD_PARTY_INT) return VALUE_OF_INT(v->integer);
     if (v->kind == THIRD_PARTY_STRING)
         return (struct value){.kind = VALUE_STRING, .string = history_intern_bytes(h, v->string)};
+    if (v->kind == THIRD_PARTY_JSON) return history_json(h, v->string);
     struct value *elements = xmalloc((v->list_size + 1) * sizeof *elements);
     for (uint32_t i = 0; i < v->list_size; i++) elements[i] = from_third_party(h, &v->list[i]);
     struct value list = history_list(h, elements, v->list_size);
@@ -164,7 +167,8 @@ static void trace_completion(const struct world *w, const struct completion *don
 static void report_completion(struct cluster *c, const struct completion *done) {
     struct value v = done->result;
     uint64_t word = v.kind == VALUE_INT ? (uint64_t)v.integer : v.first + v.size;
-    if (v.kind == VALUE_STRING) word = hash_bytes(history_text_bytes(c->world.caller.history, v.string), 0);
+    if (v.kind == VALUE_STRING || v.kind == VALUE_JSON)
+        word = hash_bytes(history_text_bytes(c->world.caller.history, v.string), 0);
     if (c->host->ops->hash) {
         struct history *h = c->world.caller.history;
         h->pool_shared = h->pool_count; /* the hash has the place of a list, which discarding one would change */

@@ -81,7 +81,7 @@ local function object_in(line, word, _, status, errors)
   end
   if not line then return nil, word, word ~= "too large" end
   if not line:find("^%s*{") then reject(line, "which is not a JSON object; print other text to standard error") end
-  local object, why = decode(line)
+  local object, why = decode(line, "exact")
   if not object then reject(line, "which is broken JSON; print one whole object in each line: " .. why) end
   return object, line
 end

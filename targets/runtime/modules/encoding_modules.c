@@ -6,9 +6,10 @@
 #include <openssl/evp.h>
 
 #include "base/json.h"
+#include "base/lua/exact_json.h"
+#include "base/lua/number.h"
 
 #define JSON_OWNER_TYPE "json value"
-#define ARRAY_TYPE "json array" /* the metatable of decoded arrays, so that an empty one encodes as [] */
 #define DEPTH_MAX 100
 #define NOT_UTF8 "a string is not UTF-8 (use json.pack or base64), or there is not enough memory"
 
@@ -59,10 +60,11 @@ static void push_json(lua_State *L, json_t *value, unsigned depth) {
             push_json(L, part, depth + 1);
             lua_rawset(L, -3);
         }
+        exact_json_mark_object(L);
         return;
     case JSON_ARRAY:
         lua_createtable(L, (int)json_array_size(value), 0);
-        luaL_setmetatable(L, ARRAY_TYPE);
+        luaL_setmetatable(L, JSON_ARRAY_TYPE);
         json_array_foreach(value, i, part) {
             push_json(L, part, depth + 1);
             lua_rawseti(L, -2, (lua_Integer)i + 1);
@@ -77,15 +79,23 @@ static void push_json(lua_State *L, json_t *value, unsigned depth) {
     }
 }
 
-/*| @function json.decode(text) -> any, string|nil [target-files/target-encodings]
+/*| @function json.decode(text, mode?) -> any, string|nil [target-files/target-encodings]
  *| Returns the value of a JSON text, or else nil and an error message. Integers of 64 bits stay exact.
  *| @arg text string -- the JSON text
+ *| @arg mode "exact" -- keeps all other numbers exact too, as with `json.number`. Without it, they become floats
  *| @example assert(json.decode('{"term": 3}').term == 3)
  *| @field json.null any
  *| Stands for JSON's `null` in decoded and encoded values. */
 int json_decode(lua_State *L) {
     size_t size;
     const char *text = luaL_checklstring(L, 1, &size);
+    if (lua_type(L, 2) == LUA_TSTRING && strcmp(lua_tostring(L, 2), "exact") == 0) {
+        struct error e;
+        if (!exact_json_read(L, bytes_of(text, size), &e)) return 1;
+        lua_pushstring(L, e.text);
+        return fail_decoding(L);
+    }
+
     json_t **box = push_json_owner(L);
     json_error_t error;
     *box = json_loadb(text, size, JSON_DECODE_ANY | JSON_ALLOW_NUL, &error);
@@ -102,7 +112,7 @@ int json_decode(lua_State *L) {
 static bool is_array(lua_State *L, int at) {
     bool marked = false;
     if (lua_getmetatable(L, at)) {
-        luaL_getmetatable(L, ARRAY_TYPE);
+        luaL_getmetatable(L, JSON_ARRAY_TYPE);
         marked = lua_rawequal(L, -1, -2);
         lua_pop(L, 2);
     }
@@ -113,10 +123,15 @@ static int refuse_value(lua_State *L, const char *why) {
     return luaL_error(L, "json.encode: %s", why);
 }
 
-/* Converts the value on top of the stack. A table stays empty, until fill_json. */
-static json_t *new_json(lua_State *L) {
+/* Converts the value on top of the stack. A table stays empty, until fill_json. jansson cannot hold an exact
+ * number, so that only sets *is_exact. */
+static json_t *new_json(lua_State *L, bool *is_exact) {
     json_t *value = NULL;
     int type = lua_type(L, -1);
+    if (number_text(L, -1)) {
+        *is_exact = true;
+        return json_null();
+    }
     if (type == LUA_TNIL || (type == LUA_TLIGHTUSERDATA && !lua_touserdata(L, -1))) return json_null();
     if (type == LUA_TBOOLEAN) return json_boolean(lua_toboolean(L, -1));
     if (type == LUA_TTABLE)
@@ -134,7 +149,7 @@ static json_t *new_json(lua_State *L) {
 }
 
 /* Each part joins its container before it is filled, so that a Lua error leaks nothing. */
-static void fill_json(lua_State *L, json_t *container, unsigned depth) {
+static void fill_json(lua_State *L, json_t *container, unsigned depth, bool *is_exact) {
     int at = lua_gettop(L);
     if (depth > DEPTH_MAX || !lua_checkstack(L, 6)) refuse_value(L, "nested too deep");
     if (json_is_array(container)) {
@@ -143,17 +158,17 @@ static void fill_json(lua_State *L, json_t *container, unsigned depth) {
             refuse_value(L, "a list cannot have named fields or gaps; use json.null to fill a gap");
         for (size_t i = 1; i <= size; i++, lua_pop(L, 1)) {
             lua_rawgeti(L, at, (lua_Integer)i);
-            json_t *part = new_json(L);
+            json_t *part = new_json(L, is_exact);
             if (json_array_append_new(container, part)) refuse_value(L, NOT_UTF8);
-            fill_json(L, part, depth + 1);
+            fill_json(L, part, depth + 1, is_exact);
         }
     } else if (json_is_object(container)) {
         for (lua_pushnil(L); lua_next(L, at); lua_pop(L, 1)) {
             if (lua_type(L, -2) != LUA_TSTRING)
                 refuse_value(L, "a table that is not a list can only have strings as keys");
-            json_t *part = new_json(L);
+            json_t *part = new_json(L, is_exact);
             if (json_object_set_new(container, lua_tostring(L, -2), part)) refuse_value(L, NOT_UTF8);
-            fill_json(L, part, depth + 1);
+            fill_json(L, part, depth + 1, is_exact);
         }
     }
 }
@@ -167,8 +182,17 @@ int json_encode(lua_State *L) {
     lua_settop(L, 1);
     json_t **box = push_json_owner(L);
     lua_pushvalue(L, 1);
-    *box = new_json(L);
-    fill_json(L, *box, 0);
+    bool is_exact = false;
+    *box = new_json(L, &is_exact);
+    fill_json(L, *box, 0, &is_exact);
+    if (is_exact) {
+        struct bytes exact;
+        struct error e;
+        if (exact_json_write(L, 1, true, &exact, &e)) return refuse_value(L, e.text);
+        lua_pushlstring(L, (const char *)exact.data, exact.size);
+        return 1;
+    }
+
     size_t flags = JSON_COMPACT | JSON_ENCODE_ANY | JSON_SORT_KEYS, size = json_dumpb(*box, NULL, 0, flags);
     char *text = lua_newuserdatauv(L, size + 1, 0);
     text[json_dumpb(*box, text, size, flags)] = 0;
@@ -186,35 +210,29 @@ bool is_json(struct bytes text) {
 }
 
 void json_mark_array(lua_State *L) {
-    luaL_setmetatable(L, ARRAY_TYPE);
+    luaL_setmetatable(L, JSON_ARRAY_TYPE);
 }
 
 /*| @function json.array(list?) -> table
  *| Marks a table so that it is encoded as an array even if it is empty, and returns the table.
  *| @arg list table = {} -- the table to mark
- *| @example assert(json.encode(json.array()) == "[]") */
-static int json_array_mark(lua_State *L) {
-    if (lua_isnoneornil(L, 1)) {
-        lua_settop(L, 0);
-        lua_newtable(L);
-    }
-    luaL_checktype(L, 1, LUA_TTABLE);
-    lua_settop(L, 1);
-    luaL_setmetatable(L, ARRAY_TYPE);
-    return 1;
-}
-
+ *| @example assert(json.encode(json.array()) == "[]")
+ *| @function json.object(fields?) -> table
+ *| Marks a table so that it is an object in a [result](scenarios.md#values) even if it is empty, and returns the table.
+ *| @arg fields table = {} -- the table to mark
+ *| @example return ok(json.object())
+ *| @function json.number(value) -> any
+ *| Returns an [exact number](scenarios.md#values), such as a decimal or an integer of 128 bits.
+ *| @arg value string|number -- the number, or its text as JSON writes it
+ *| @example assert(json.encode { json.number "12.50" } == "[12.50]") */
 int json_open(lua_State *L) {
-    static const luaL_Reg functions[] = {
-        {"decode", json_decode}, {"encode", json_encode}, {"array", json_array_mark}, {NULL, NULL}};
+    static const luaL_Reg functions[] = {{"decode", json_decode}, {"encode", json_encode}, {NULL, NULL}};
     static const luaL_Reg owner_methods[] = {{"__gc", free_json_owner}, {NULL, NULL}};
     luaL_newmetatable(L, JSON_OWNER_TYPE);
     luaL_setfuncs(L, owner_methods, 0);
-    luaL_newmetatable(L, ARRAY_TYPE);
-    lua_pop(L, 2);
-    luaL_newlib(L, functions);
-    lua_pushlightuserdata(L, NULL);
-    lua_setfield(L, -2, "null");
+    lua_pop(L, 1);
+    exact_json_open(L);
+    luaL_setfuncs(L, functions, 0);
     return 1;
 }
 

@@ -28,12 +28,13 @@ function json.pack(value)
   return is_text and not text:find("\\u0000", 1, true) and text or json.encode(wrap(value))
 end
 
---| @function json.unpack(text) -> any, string|nil
+--| @function json.unpack(text, mode?) -> any, string|nil
 --| Decodes the result of `json.pack`. Returns the value, or else nil and an error message.
 --| @arg text string -- the JSON text
+--| @arg mode "exact" -- as in `json.decode`
 --| @example assert(json.unpack('{"base64":"/w=="}') == "\xff")
-function json.unpack(text)
-  local value, why = json.decode(text)
+function json.unpack(text, mode)
+  local value, why = json.decode(text, mode)
   if why then return nil, why end
   if text:find('"base64"', 1, true) then return (unwrap(value)) end
   return value

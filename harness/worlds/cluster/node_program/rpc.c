@@ -150,6 +150,8 @@ int rpc_call_make(struct rpc_call *call, const struct history *h, const struct w
     *call = (struct rpc_call){.rpc = op->f == OP_READ ? &rpcs[reads] : rpc_named(f)};
     *refusal = (struct rpc_outcome){.status = OP_FAIL};
     if (!call->rpc) return error_set(&refusal->reason, "not sent: the protocol has no request for %s", f);
+    if (op->argument.kind == VALUE_JSON)
+        return error_set(&refusal->reason, "not sent: a node program gets only integers, strings and lists of these");
     json_t *argument = value_to_json(h, op->argument),
            *key = value_to_json(h, (struct value){.kind = VALUE_STRING, .string = op->key});
     const json_t *only = op->f == OP_TXN && json_array_size(argument) == 1 ? json_array_get(argument, 0) : NULL;

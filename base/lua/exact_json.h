@@ -1,0 +1,25 @@
+/* Converts between Lua values and JSON text without changing a number. A user's own operations carry such values.
+ * Null is json.null, and a number that is not an integer of 64 bits is an exact number (number.h). */
+#pragma once
+
+#include "base/lua/value.h"
+
+#define EXACT_JSON_DEPTH_MAX 32u
+#define EXACT_JSON_BYTES_MAX ((size_t)16 << 20)
+
+/* The names of the metatables that say what a table is, where its keys do not. */
+#define JSON_ARRAY_TYPE "json array"
+#define JSON_OBJECT_TYPE "json object"
+/* Creates these metatables. Pushes a new table `json` with the fields null, number, array and object. */
+void exact_json_open(lua_State *L);
+/* Marks the table on top of the stack as an object, if it could be mistaken for a list. */
+void exact_json_mark_object(lua_State *L);
+
+/* Whether the value at the absolute index is more than lua_value_read accepts within the limits. */
+bool exact_json_is_needed(lua_State *L, int at, struct lua_value_limits limits);
+/* Pushes the value as compact JSON with sorted keys, in a userdata that `out` points to. An empty table without a mark
+ * is a list, unless `like_encode` asks for the rules of json.encode. Returns -1, sets e and pushes nothing on failure. */
+int exact_json_write(lua_State *L, int at, bool like_encode, struct bytes *out, struct error *e);
+/* Pushes the value of the text. Returns -1, sets e and pushes nothing on failure. */
+int exact_json_read(lua_State *L, struct bytes text, struct error *e);
+void exact_json_push(lua_State *L, struct bytes text); /* the same, but raises a Lua error */
