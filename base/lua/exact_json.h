@@ -18,7 +18,8 @@ void exact_json_mark_object(lua_State *L);
 /* Whether the value at the absolute index is more than lua_value_read accepts within the limits. */
 bool exact_json_is_needed(lua_State *L, int at, struct lua_value_limits limits);
 /* Pushes the value as compact JSON with sorted keys, in a userdata that `out` points to. An empty table without a mark
- * is a list, unless `like_encode` asks for the rules of json.encode. Returns -1, sets e and pushes nothing on failure. */
+ * is a list, unless `like_encode` asks for the rules of json.encode. Returns -1, sets e and pushes nothing on
+ * failure. */
 int exact_json_write(lua_State *L, int at, bool like_encode, struct bytes *out, struct error *e);
 /* Pushes the value of the text. Returns -1, sets e and pushes nothing on failure. */
 int exact_json_read(lua_State *L, struct bytes text, struct error *e);

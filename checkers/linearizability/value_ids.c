@@ -117,9 +117,11 @@ static uint32_t intern_plain(struct values *v, const struct history *h, struct v
     switch ((enum value_kind)x.kind) {
     case VALUE_NIL: return VALUE_ID_NIL;
     case VALUE_INT: return values_integer(v, x.integer);
-    case VALUE_JSON: /* no verdict rests on it: see result_refuse_json */
     case VALUE_STRING:
         return intern(v, &v->strings, x.string, (struct value_entry){.kind = VALUE_STRING, .string = x.string});
+    case VALUE_JSON: /* true differs from "true", though they share their text */
+        return intern(v, &v->strings, UINT64_C(1) << 32 | x.string,
+                      (struct value_entry){.kind = VALUE_STRING, .string = x.string});
     case VALUE_LIST: break;
     }
     uint32_t list = VALUE_ID_EMPTY;

@@ -302,7 +302,7 @@ struct line {
     uint32_t seen; /* a bit for each enum field */
     bool nemesis, key_is_number;
     struct bytes
-        raw[FIELD_COUNT + 1]; /* EDN: all fields. JSON: from FIELD_RAW on, and see read_field; the last takes the rest */
+        raw[FIELD_COUNT + 1]; /* EDN: all fields. JSON: the value, and from FIELD_RAW on; the last takes ignored ones */
     char key_digits[24];
 };
 

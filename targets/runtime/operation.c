@@ -63,8 +63,8 @@ static bool is_whole_number(const char *text, size_t size, int64_t *number) {
     return snprintf(again, sizeof again, "%lld", (long long)*number) == (int)size && memcmp(again, text, size) == 0;
 }
 
-/* Copies a Lua value into the work's memory. Unless the pool keeps texts or the request had a THIRD_PARTY_JSON, a string
- * that is a whole number becomes that number. `at` is an absolute stack index; pass 0 as depth. */
+/* Copies a Lua value into the work's memory. Unless the pool keeps texts or the request had a THIRD_PARTY_JSON, a
+ * string that is a whole number becomes that number. `at` is an absolute stack index; pass 0 as depth. */
 static int value_take(lua_State *L, int at, struct work *w, uint32_t depth, struct third_party_value *out,
                       struct error *e) {
     struct lua_value v;
@@ -92,8 +92,8 @@ static int value_take(lua_State *L, int at, struct work *w, uint32_t depth, stru
     return 0;
 }
 
-/* Takes the top value as the result, or raises an error. A built-in operation cannot return an object or a fraction. But
- * that may be what the system has answered, so the failed call then has its JSON text as the result. */
+/* Takes the top value as the result, or raises an error. A built-in operation cannot return an object or a fraction.
+ * But that may be what the system has answered, so the failed call then has its JSON text as the result. */
 static void result_take(lua_State *L, struct work *w) {
     struct error e, unused;
     int at = lua_gettop(L);

@@ -1,8 +1,12 @@
 /* Serializes the states of a model. Equal states give equal bytes. Deserializing creates a new value each time, so a
  * step may modify its argument. A state is plain data: nil, booleans, numbers, strings, and tables of these without
- * metatables. A table with the keys 1 to n is written as a list, any other as pairs sorted by key. 1 and 1.0 are
- * different states, because computations with them differ. */
+ * metatables. The values of the table `json` count as plain data, but tables lose their marks. A table with the keys 1
+ * to n is written as a list, any other as pairs sorted by key. 1 and 1.0 are different states, because computations
+ * with them differ. */
 #include "harness/script/checks/checks.h"
+
+#include "base/lua/exact_json.h"
+#include "base/lua/number.h"
 
 #define STATE_DEPTH_MAX 64
 #define BYTES_PER_INSTRUCTION 16 /* writing this many bytes is charged as one instruction */
@@ -14,6 +18,8 @@ enum tag {
     TAG_INTEGER = 'i',
     TAG_FLOAT = 'd',
     TAG_STRING = 's',
+    TAG_NULL = '0',
+    TAG_EXACT_NUMBER = 'x',
     TAG_LIST = 'l',
     TAG_MAP = 'm'
 };
@@ -96,12 +102,16 @@ static void write_map(lua_State *L, int at, size_t count, struct buffer *out, co
     lua_pop(L, 2);
 }
 
-/* Pops a metatable, and returns whether it is the metatable of a model's operations. */
-static bool pop_is_operation_metatable(lua_State *L) {
-    luaL_getmetatable(L, MODEL_OPERATION);
-    luaL_getmetatable(L, MODEL_OPERATION_OF_PROCESS);
-    bool is = lua_rawequal(L, -3, -2) || lua_rawequal(L, -3, -1);
-    lua_pop(L, 3);
+/* Pops a metatable, and returns whether it is that of a model's operations, or the mark of a JSON value. */
+static bool pop_is_known_metatable(lua_State *L) {
+    static const char *const known[] = {MODEL_OPERATION, MODEL_OPERATION_OF_PROCESS, JSON_ARRAY_TYPE, JSON_OBJECT_TYPE};
+    bool is = false;
+    for (size_t i = 0; !is && i < sizeof known / sizeof *known; i++) {
+        luaL_getmetatable(L, known[i]);
+        is = lua_rawequal(L, -2, -1);
+        lua_pop(L, 1);
+    }
+    lua_pop(L, 1);
     return is;
 }
 
@@ -112,7 +122,7 @@ static void write_table(lua_State *L, int at, struct buffer *out, const char *wh
                        STATE_DEPTH_MAX);
     }
     luaL_checkstack(L, 6, NULL);
-    if (lua_getmetatable(L, at) && !pop_is_operation_metatable(L)) {
+    if (lua_getmetatable(L, at) && !pop_is_known_metatable(L)) {
         script_fail_at(L, 0, "%s contains a table with a metatable; only plain data is allowed", what);
     }
     size_t count = list_length(L, at, &pairs);
@@ -145,7 +155,14 @@ static void write_value(lua_State *L, int at, struct buffer *out, const char *wh
         break;
     }
     case LUA_TTABLE: write_table(L, at, out, what, depth); break;
-    default: script_fail_at(L, 0, "%s contains a %s; only plain data is allowed", what, luaL_typename(L, at));
+    case LUA_TLIGHTUSERDATA: put_tag(out, TAG_NULL); return;
+    default: {
+        const char *number = number_text(L, at);
+        if (!number) script_fail_at(L, 0, "%s contains a %s; only plain data is allowed", what, luaL_typename(L, at));
+        put_tag(out, TAG_EXACT_NUMBER);
+        put_count(out, strlen(number));
+        buffer_append(out, number, strlen(number));
+    }
     }
     if (out->size > STATE_BYTES_MAX) script_fail_at(L, 0, "%s is larger than %zu bytes", what, STATE_BYTES_MAX);
     script_charge(L, (out->size - before) / BYTES_PER_INSTRUCTION);
@@ -171,6 +188,8 @@ static void push_value(lua_State *L, struct reader *r) {
     case TAG_FALSE:
     case TAG_TRUE: lua_pushboolean(L, tag == TAG_TRUE); return;
     case TAG_INTEGER: lua_pushinteger(L, (lua_Integer)read_u64(r)); return;
+    case TAG_NULL: lua_pushlightuserdata(L, NULL); return;
+    case TAG_EXACT_NUMBER: number_push(L, read_bytes(r)); return;
     case TAG_FLOAT: lua_pushnumber(L, read_float(r)); return;
     case TAG_STRING: {
         struct bytes text = read_bytes(r);
@@ -235,6 +254,12 @@ static void print_serialized_value(struct reader *r, bool as_key, struct buffer 
     case TAG_FALSE: buffer_printf(out, "false"); break;
     case TAG_TRUE: buffer_printf(out, "true"); break;
     case TAG_INTEGER: buffer_printf(out, "%lld", (long long)read_u64(r)); break;
+    case TAG_NULL: buffer_printf(out, "json.null"); break;
+    case TAG_EXACT_NUMBER: {
+        struct bytes text = read_bytes(r);
+        buffer_append(out, text.data, text.size);
+        break;
+    }
     case TAG_FLOAT: buffer_printf(out, "%.14g", read_float(r)); break;
     case TAG_STRING: {
         struct bytes text = read_bytes(r);

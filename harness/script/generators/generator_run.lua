@@ -86,7 +86,8 @@ local function driver(g, clients, recipes, last_call)
   end
 
   function self.update(now, kind, client, process, f, key, value)
-    local op, result = open[client], kind == "ok" and value or nil
+    local op, result = open[client], nil
+    if kind == "ok" then result = value end
     if f ~= "read" and op and not op.composite then value = op.value end
     open[client] = nil
     announced = nil

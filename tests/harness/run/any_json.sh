@@ -73,7 +73,9 @@ scenario() { # TARGET OPERATIONS CHECK
     rm -rf store
     run run s.lua --seed 1 --target "./$1.lua" "${@:4}"
 }
-query() { python3 -c 'import sqlite3, sys; print(*sqlite3.connect("store/harrow.db").execute(sys.argv[1]).fetchone())' "$1"; }
+query() { # SQL: prints the first row
+    python3 -c 'import sqlite3, sys; print(*sqlite3.connect("store/harrow.db").execute(sys.argv[1]).fetchone())' "$1"
+}
 
 same='check("same", function(h)
   local function same(a, b)
@@ -101,15 +103,15 @@ run convert first.jsonl --to edn -o second.edn
 run convert second.edn --to jsonl -o third.jsonl
 expect "it survives the import of both formats" cmp <(grep '"echo"' first.jsonl) <(grep '"echo"' third.jsonl)
 
-scenario function 'require "drawn"' 'check("few", function(h)
-  local keys = {}
-  for op in h:ops { status = "ok" } do keys[#keys + 1] = op.key end
-  return #keys < 81, "all values came back" end)'
-shrink_into shrunk.lua shrink last --runs 6 --no-report
+# Shrinking lists the operations only if the failure is not one of a check in Lua. Here the node crashes at the end.
+sed "s/'sleep', '1000'/'sh', '-c', 'sleep 1; kill -SEGV \$\$'/" function.lua >crash.lua
+scenario crash 'require "drawn", gen.sleep(1.5), { f = "echo", key = "null" }' "$same" --no-report
+shrink_into shrunk.lua shrink last --runs 1 --no-report
 expect "a shrunk scenario lists the values" grep -qF 'json.number "12.50"' shrunk.lua
 rm -rf store
 run run shrunk.lua --seed 1 --no-report --target ./function.lua
-expect_same "and sends the same ones" "81 81" "$(query "SELECT count(*), sum(ifnull(argument, 'null') = key) FROM v_ops")"
+expect_same "and sends the same ones" "1 0" "$(query "SELECT count(*) >= 81, sum(ifnull(argument, 'null') != key)
+    FROM v_ops WHERE f = 'echo'")"
 
 scenario function '{ f = "echo", value = { 0.1, 0.2, json.number "18446744073709551616" } }' 'check("sums", function(h)
   local a, b, wide = table.unpack(h:op(1).result)
@@ -117,6 +119,10 @@ scenario function '{ f = "echo", value = { 0.1, 0.2, json.number "18446744073709
   return a + b == json.number "0.30" and a + b + 0.7 == 1 and a < b and -b <= a and a - b == -a and wide - wide == 0
     and tostring(wide - 1) == "18446744073709551615" and seen[wide + 0] end)' --no-report
 expect_said "exact numbers add and compare" 0 'sums +valid'
+
+scenario function 'require "drawn"' 'linearizable { init = function() return {} end,
+  step = function(_, op) return true, { op.result } end }' --no-report
+expect_said "the state of a model in Lua can hold the values" 0 'linearizable +valid'
 
 scenario function '{ f = "enqueue", key = "q", value = { id = 1 } }' 'check("queue")' --no-report
 expect_said "a built-in model says that it needs less" 2 'built-in models do not accept'
