@@ -248,7 +248,7 @@ static void *reader_main(void *ctx) {
         pthread_mutex_lock(&p->lock);
 
         if (fds[0].revents) eventfd_read(p->wake_fd, &(eventfd_t){0});
-        if (!runs) continue;
+        if (!runs || p->is_closing) continue;
         write_requests(p);
         if (fds[1].revents || fds[3].revents) read_answers(p);
         if (fds[2].revents || fds[3].revents) read_log(p);
