@@ -30,6 +30,7 @@ for _, folder in ipairs { "compose", "kubernetes", "translation" } do
   files["targets/" .. folder] = { read_globals = { "base64", "json" } }
 end
 files["docs/examples/pysyncobj"] = { read_globals = target }
+files["docs/examples/ledger/ledger.lua"] = { read_globals = target }
 files["docs/examples/redisraft"] = { read_globals = target }
 -- `harrow target new --client` joins these into one file.
 files["targets/clients/projects/target.lua"] = { read_globals = { "client", "server" } }

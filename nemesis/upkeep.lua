@@ -64,7 +64,7 @@ local function run(cluster, task, who, arguments)
 
   local status, text = core.task_outcome(handle.state.id)
   if status ~= "ok" then return { status = status, error = text } end
-  return { status = status, result = text and json.decode(text) }
+  return { status = status, result = text and json.decode(text, "exact") }
 end
 
 return { upkeep = args.strict("upkeep", upkeep), run = run }

@@ -25,8 +25,9 @@ struct phrase show_buffer(struct buffer *text) {
     return p;
 }
 
-#define TEXT_PRINT_MAX 200u   /* bytes of a string; longer ones are cut */
-#define VALUE_PRINT_MAX 2000u /* bytes of a value with all that is in it, about */
+#define TEXT_PRINT_MAX 200u    /* bytes of a string; longer ones are cut */
+#define ALIGNED_BYTES_MAX 100u /* a longer cell widens only its own row */
+#define VALUE_PRINT_MAX 2000u  /* bytes of a value with all that is in it, about */
 
 /* As a JSON string; not cut within a character or an escape sequence. */
 static void print_string(const struct history *h, uint32_t id, struct buffer *out) {
@@ -175,7 +176,7 @@ void check_print_ops(const struct history *h, const uint32_t *ops, uint32_t coun
     const char *text = buffer_text(&cells), *end = text + cells.size;
     size_t column = 0;
     for (const char *cell = text; cell < end; cell += strlen(cell) + 1, column = (column + 1) % COLUMNS)
-        if ((int)strlen(cell) > widths[column]) widths[column] = (int)strlen(cell);
+        if (strlen(cell) <= ALIGNED_BYTES_MAX && (int)strlen(cell) > widths[column]) widths[column] = (int)strlen(cell);
     for (const char *cell = text; cell < end; cell += strlen(cell) + 1, column = (column + 1) % COLUMNS) {
         if (column == COLUMNS - 1)
             buffer_printf(out, "%s\n", cell);

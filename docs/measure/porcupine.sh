@@ -31,5 +31,6 @@ row() { # NAME OPERATIONS CLIENTS KEYS VALUES
 
 row "unique values, 5 clients, 2,000 keys" 200000 5 2000 0
 row "five values, 5 clients, 2,000 keys" 200000 5 2000 5
+row "five values, 20 clients, 500 keys" 100000 20 500 5
 row "unique values, 500 clients, 500 keys" 100000 500 500 0
 row "five values, 500 clients, 500 keys" 100000 500 500 5

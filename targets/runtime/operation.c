@@ -398,11 +398,7 @@ static void push_task_arguments(lua_State *L, const char *json) {
         lua_pushnil(L);
         return;
     }
-    lua_pushcfunction(L, json_decode);
-    lua_pushstring(L, json);
-    lua_call(L, 1, 2);
-    if (lua_isnil(L, -2)) lua_error(L);
-    lua_pop(L, 1);
+    exact_json_push(L, bytes_str(json));
 }
 
 /* Takes the top value as JSON text. If that is impossible, as for the bytes of a backup, the task has still succeeded:

@@ -382,6 +382,15 @@ static int charge_coroutine(lua_State *L) {
     return lua_tocfunction(L, lua_upvalueindex(1))(L);
 }
 
+static int encode_json(lua_State *L) {
+    struct bytes text;
+    struct error e;
+    luaL_checkany(L, 1);
+    if (exact_json_write(L, 1, false, &text, &e)) return luaL_error(L, "json.encode: %s", e.text);
+    lua_pushlstring(L, (const char *)text.data, text.size);
+    return 1;
+}
+
 /*| @function json.number(value) -> any [scenarios/values]
  *| Returns an exact number, such as a decimal or an integer of 128 bits.
  *| @arg value string|number -- the number, or its text as JSON writes it
@@ -394,11 +403,17 @@ static int charge_coroutine(lua_State *L) {
  *| Marks a table as a list, and returns it. An empty table is a list even without the mark.
  *| @arg list table = {} -- the table to mark
  *| @example assert(#json.array() == 0)
+ *| @function json.encode(value) -> string
+ *| Returns a value as JSON text, with its keys sorted.
+ *| @arg value any -- what an operation of your own could carry
+ *| @example assert(json.encode { b = true, a = 1 } == '{"a":1,"b":true}')
  *| @field json.null any
  *| Stands for JSON's `null` inside a table. */
 static void open_json(lua_State *L) {
     static const char *const types[] = {JSON_ARRAY_TYPE, JSON_OBJECT_TYPE};
     exact_json_open(L);
+    lua_pushcfunction(L, encode_json);
+    lua_setfield(L, -2, "encode");
     lua_setfield(L, -2, "json");
     for (size_t i = 0; i < sizeof types / sizeof *types; i++) { /* otherwise a scenario could add a finalizer */
         luaL_getmetatable(L, types[i]);

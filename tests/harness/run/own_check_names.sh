@@ -9,7 +9,7 @@ scenario() { # NAME VERDICT FIELDS
     echo "return { nodes = 3, time = 2, min_ops = 1, workload = register { rate = 20 }, ${3-}
       checks = { check('$1', function(h) h:judged(1) return $2, 'mine' end) } }" >own.lua
 }
-page() { grep -ohE '.{0,60}(check “|a vote is).{0,60}' store/*/report.html || true; }
+page() { grep -ohE '.{0,60}(Failed check: |a vote is).{0,60}' store/*/report.html || true; }
 
 scenario invariants false 'expect = { target = "raft", check = "linearizable" },'
 run test own.lua --seeds 1
@@ -17,10 +17,10 @@ expect_said "a suite does not advise --no-invariants against it" 1 'another chec
 
 scenario recovers false
 run run own.lua --seed 1
-expect_says "a report names it as the scenario's" "$(page)" 'the scenario.{1,6}s check “recovers”'
+expect_says "a report names it as the scenario's" "$(page)" 'Failed check: recovers'
 sqlite3 store/harrow.db "UPDATE check_fields SET fields_json = json_remove(fields_json, '$.is_custom')"
 run report last
-expect_says "also in a run of 0.6.0" "$(page)" 'the scenario.{1,6}s check “recovers”'
+expect_says "also in a run of 0.6.0" "$(page)" 'Failed check: recovers'
 
 scenario invariants true
 run run own.lua --seed 1 --mutant raft/no-vote-fsync

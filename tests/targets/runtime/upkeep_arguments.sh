@@ -38,8 +38,10 @@ perform() { # STATEMENTS OF A NEMESIS, OPTIONS...
 }
 
 perform 'local first = c:upkeep("echo", 1, { id = 9007199254740993, list = { 0.1, true }, text = "<b>é" })
-    assert(first.status == "ok" and first.result.list[1] == 0.1 and first.result.text == "<b>é")
+    assert(first.status == "ok" and first.result.list[1] == json.number "0.1" and first.result.text == "<b>é")
     assert(c:upkeep("echo", 2, first.result.id).result == 9007199254740993)
+    local wide = json.number "340282366920938463463374607431768211455"
+    assert(c:upkeep("echo", 1, wide).result == wide)
     assert(c:upkeep("echo", 1, false).result == false)
     assert(c:upkeep("echo", 1).result == nil)
     local refused = c:upkeep("refused", 1)
