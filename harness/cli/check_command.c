@@ -240,6 +240,7 @@ static uint64_t deadline_ms(const struct cli *c) {
 static harrow_result *finish_own_result(const struct check_state *k, struct check_result *r) {
     const char *caveats = library_history(k->history)->caveats;
     result_require_evidence(r);
+    if (r->verdict == VERDICT_VALID && !(r->detail && *r->detail)) detail_append(r, "it found no violation");
     if (caveats) result_caveat(r, "%s", caveats);
     return library_result(r);
 }

@@ -15,7 +15,7 @@
  *|
  *| A crash is an end by a signal such as SIGABRT, or with an error status after an uncaught exception or a panic. An
  *| exception is no crash if the program was not ready yet, or if its last answer was `info`. A hang is an operation
- *| without an answer at its timeout. A shared program has one more second.
+ *| without an answer at its timeout. A shared program has one more second, unless the run ends first.
  *|
  *| Nothing excuses a memory error. Any other crash or hang is excused before time 0, during a fault or after a node's
  *| exit, and for `settle` seconds after these. `may_crash` excuses a crash, too.

@@ -60,7 +60,6 @@ static void push_json(lua_State *L, json_t *value, unsigned depth) {
             push_json(L, part, depth + 1);
             lua_rawset(L, -3);
         }
-        exact_json_mark_object(L);
         return;
     case JSON_ARRAY:
         lua_createtable(L, (int)json_array_size(value), 0);

@@ -103,8 +103,8 @@ static const char *find_field(struct bytes line, const char *quoted_name) {
     return "";
 }
 
-static void report_if_overdue(struct shared_program *p, struct unanswered *u) {
-    if (!u->client || now_of(p) < u->deadline_ns + OVERDUE_NS) return;
+static void report_if_overdue(struct shared_program *p, struct unanswered *u, uint64_t grace_ns) {
+    if (!u->client || now_of(p) < u->deadline_ns + grace_ns) return;
     client_event_add(p->pool, (struct client_event){u->sent_ns, u->deadline_ns, u->client, true});
     u->client = 0;
 }
@@ -113,7 +113,7 @@ static void report_if_overdue(struct shared_program *p, struct unanswered *u) {
 static bool mark_answered(struct shared_program *p, uint64_t id) {
     for (size_t i = p->unanswered_count; i-- > 0;) {
         if (p->unanswered[i].id != id) continue;
-        report_if_overdue(p, &p->unanswered[i]);
+        report_if_overdue(p, &p->unanswered[i], OVERDUE_NS);
         p->unanswered[i] = p->unanswered[--p->unanswered_count];
         return true;
     }
@@ -212,13 +212,14 @@ static void end_program(struct shared_program *p, unsigned outcome, int status) 
         if (w->outcome == WAITER_WAITS) w->status = status;
         wake(w, outcome, bytes_in(&p->last_words));
     }
-    for (size_t i = 0; i < p->unanswered_count; i++) report_if_overdue(p, &p->unanswered[i]);
+    for (size_t i = 0; i < p->unanswered_count; i++) report_if_overdue(p, &p->unanswered[i], OVERDUE_NS);
     p->unanswered_count = p->greeting.size = p->stray.size = p->input.size = p->output.size = p->last_words.size = 0;
     p->must_stop = p->after_unknown = false;
 }
 
 static void on_exit_of_program(struct shared_program *p) {
     struct client_event x = {now_of(p), now_of(p), .was_ready = p->greeting.size, .after_unknown = p->after_unknown};
+    assert(p->process.pid > 0);                               /* or the signal would go to harrow's own group */
     if (!p->pool->cluster.io) kill(-p->process.pid, SIGKILL); /* its children */
     if (!tool_take_status(&p->process, &x.status)) {
         end_program(p, WAITER_LOST, 0);
@@ -310,11 +311,12 @@ void shared_program_close(struct third_party_pool *pool) {
     free(p);
 }
 
+/* A run may end as soon as its last request has timed out, which must not hide that hang. */
 void shared_program_report_overdue(struct third_party_pool *pool) {
     struct shared_program *p = pool->shared_program;
     if (!p) return;
     pthread_mutex_lock(&p->lock);
-    for (size_t i = 0; i < p->unanswered_count; i++) report_if_overdue(p, &p->unanswered[i]);
+    for (size_t i = 0; i < p->unanswered_count; i++) report_if_overdue(p, &p->unanswered[i], 0);
     pthread_mutex_unlock(&p->lock);
 }
 

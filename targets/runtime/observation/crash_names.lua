@@ -139,10 +139,8 @@ local function read_java(lines, at)
   return message:match("^[%w_.$]+"):match("[^.]*$"), message, frames
 end
 
--- A rejected promise of Node.js. A frame is "at NAME (FILE:LINE:COLUMN)", or only the place.
-local function read_rejection(lines, at)
-  local message = lines[at]:match("UnhandledPromiseRejectionWarning: (%a*Error.*)")
-  if not message then return end
+-- An exception of Node.js. A frame is "at NAME (FILE:LINE:COLUMN)", or only the place.
+local function read_node(lines, at, message)
   local frames = {}
   for i = at + 1, #lines do
     local name, place = lines[i]:match("^    at (.*) %((.*)%)$")
@@ -150,7 +148,12 @@ local function read_rejection(lines, at)
     if not (place or file) then break end
     frames[#frames + 1] = file and frame_at(name, file, line)
   end
-  return message:match("^%a+"), message, frames
+  return message:match("^%a+") or "exception", message, frames
+end
+
+local function read_rejection(lines, at)
+  local message = lines[at]:match("UnhandledPromiseRejectionWarning: (%a*Error.*)")
+  if message then return read_node(lines, at, message) end
 end
 
 -- A panic, a fatal error or a race. A frame is a call, and its place on the next line. Only the first stack counts.
@@ -373,6 +376,12 @@ local function name_exit(text, failure, last_line, signal, frames)
   if report then
     report.is_runtime_error = true
     return describe(report, stack)
+  end
+  if failure and failure:find("^Node%.js v%d") then -- its last line after an uncaught exception
+    return describe(last_report(lines, 1, function(_, at)
+      local has_stack = lines[at]:find("^%S") and matches_any(lines[at + 1], { "^    at " })
+      if has_stack then return read_node(lines, at, lines[at]) end
+    end) or { what = "exception", message = "uncaught exception", frames = {} })
   end
   if failure then
     local cause, headline, own_stack, is_runtime_error = name_failure(failure)

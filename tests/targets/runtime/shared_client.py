@@ -20,6 +20,8 @@ def misbehave(request: dict[str, Any]) -> dict[str, Any] | None:
         os.kill(os.getpid(), signal.SIGSEGV)
     if bug == "raise":
         raise ValueError("no such cursor")
+    if bug == "node":  # as Node.js ends after an uncaught exception
+        sys.exit("Error: boom\n    at tick (file:///app/client.js:14:44)\n\nNode.js v20.0.0")
     if bug == "exit":
         sys.exit(3)
     if bug == "hang":
@@ -39,7 +41,7 @@ def misbehave(request: dict[str, Any]) -> dict[str, Any] | None:
 
 print("started", file=sys.stdout if form == "shared" else sys.stderr, flush=True)
 send({"type": "ready"})
-puts = 0
+puts, members = 0, {1, 2, 3}
 for request in map(json.loads, sys.stdin):
     f = request["f"]
     answer: dict[str, Any] | None = {"type": "ok", "value": None}
@@ -48,6 +50,11 @@ for request in map(json.loads, sys.stdin):
         answer = misbehave(request)
     elif f == "status":
         answer = {"type": "ok", "value": {"role": "leader", "term": None}}
+    elif f == "list_members":
+        answer = {"type": "ok", "value": [{"id": str(n), "node": n} for n in members]}
+    elif f in ("add_member", "remove_member"):
+        (members.add if f == "add_member" else members.discard)(request["value"]["node"])
+        print("changed", request["value"]["node"], flush=True)
     elif f == "put":
         answer = {"type": "ok", "value": ['"id": 0']}
     else:

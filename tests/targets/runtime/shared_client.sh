@@ -45,6 +45,17 @@ try quiet idle.lua:bug=unsupported
 expect_said "an operation that the program lacks" 2 "no function for 'put'"
 try quiet idle.lua:bug=stray
 expect_said "an answer to no request" 2 'exactly one answer'
+try quiet idle.lua:bug=node
+expect_said "an uncaught exception of Node.js is a crash" 1 'client.js:14 in tick: Error: boom'
+try quiet idle.lua:bug=hang --time 1
+expect_said "a hang at the end of a run" 1 'no answer from the client program'
+
+sed 's/^  ready = .*/& list_members = "client", add_member = "client", remove_member = "client", status = "client",/' \
+    idle.lua >members.lua
+scenario swap 1 'nemesis = function(cluster) sleep(0.3) cluster:add() cluster:remove(2) end,'
+try swap members.lua --set nodes=3 --time 4
+expect_found "the program changes the membership" '^4 2$' \
+    "$(awk '$1 == "changed" {print $2}' store/*/client.log | uniq | xargs)"
 
 for form in shared own; do
     try split "calls.lua:form=$form"

@@ -8,6 +8,8 @@
 #include "targets/runtime/client_events.h"
 #include "targets/runtime/observation/crash_names.h"
 
+#define NODE_EXIT "Node.js v" /* begins the last line after an uncaught exception, which has no other mark */
+
 struct last_words {
     struct bytes failure; /* from the first line that reports one; may be empty */
     struct error last_line;
@@ -24,7 +26,7 @@ static struct last_words read_last_words(struct log_matcher *matcher, struct byt
         uint64_t matches = 0;
         words.last_line = message_text(line);
         if (matcher && !words.failure.size) log_matcher_match(matcher, line, &matches, &(struct error){""});
-        if (!matches) continue;
+        if (!matches && strncmp(words.last_line.text, NODE_EXIT, strlen(NODE_EXIT)) != 0) continue;
         words.failure = bytes_of(line.data, log.size - at);
         words.has_memory_error = subject_of_message(line) == SUBJECT_MEMORY;
     }
