@@ -394,6 +394,8 @@ static void assert_complete(const char *name, const struct field *fields, size_t
         memset(covered + offsetof(struct check_result, picture), 8, sizeof(uintptr_t));
         memset(covered + offsetof(struct check_result, notes), 8, sizeof(struct notes));
     }
+    if (strcmp(name, "checks") == 0 && size == sizeof(struct scenario_check)) /* stored facts must name no program */
+        memset(covered + offsetof(struct scenario_check, program), 8, sizeof(struct check_program));
     for (size_t at = from, gap = 0; at <= size; at++) {
         if (covered[at] && gap >= covered[at]) fail_msg("the table of %s lacks a field before byte %zu", name, at);
         gap = covered[at] ? 0 : gap + 1;
