@@ -1,3 +1,4 @@
+-- The scenario of the ledger: a generator of records, and the check program Books.java.
 local ACCOUNTS = 4
 local last_id = 0
 
