@@ -8,7 +8,7 @@
 
 driver=${HARROW_JDBC_DRIVER:-/usr/share/java/postgresql.jar}
 can "the ledger" programs || finish
-if ! command -v javac >/dev/null || [ ! -f "$driver" ] || ! compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null; then
+if ! { command -v javac && [ -f "$driver" ] && compgen -G '/usr/lib/postgresql/*/bin/initdb'; } >/dev/null; then
     skip "the ledger: PostgreSQL, its JDBC driver or javac is not installed"
     finish
 fi

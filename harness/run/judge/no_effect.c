@@ -27,7 +27,8 @@ static const struct advice {
 static uint32_t nodes_in_role(const struct facts *f, const struct fault_record *fault, uint8_t role, bool throughout) {
     uint64_t end_ns = fault->end_ns < f->end_ns ? fault->end_ns : f->end_ns;
     uint32_t nodes = 0;
-    for (const struct role_span *s = f->service.roles; s < f->service.roles + f->service.roles_count; s++) {
+    for (size_t i = 0; i < f->service.roles_count; i++) {
+        const struct role_span *s = &f->service.roles[i];
         bool counts = throughout ? s->from_ns < fault->start_ns && s->to_ns >= end_ns
                                  : s->from_ns <= end_ns && s->to_ns > fault->start_ns;
         if (s->role == role && counts) nodes |= 1u << s->node;
