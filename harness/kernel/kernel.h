@@ -64,7 +64,7 @@ struct kernel_events { /* callbacks; only kernel_run calls them */
     /* A main process or one of its descendants is about to end in a crash. May be NULL. */
     void (*on_crash)(void *ctx, uint8_t host, uint8_t number, const struct process_crash *crash);
     /* A program has opened a regular file for writing; `fd` is a borrowed copy. May be NULL. */
-    void (*on_open)(void *ctx, uint8_t host, int fd);
+    void (*on_open)(void *ctx, uint8_t host, uint8_t container, int fd);
     void (*on_read)(void *ctx, int fd);                     /* the same for reading, except in /proc and /sys */
     uint64_t (*on_sync)(void *ctx, uint8_t host);           /* a program syncs a file; returns the duration in ns */
     struct filesystem *(*disk_of)(void *ctx, uint8_t host); /* NULL for a plain directory; may itself be NULL */
@@ -122,7 +122,8 @@ struct kernel_program {
     const int *streams;       /* stdin, stdout and stderr; NULL selects /dev/null and `output` */
     const int *control;       /* a descriptor that it inherits as number 3; may be NULL */
     bool is_main, stdin_open; /* as in process_options */
-    uint8_t number; /* below PROGRAMS_MAX; if it is not 0, the descendants are killed when the main process exits */
+    uint8_t number;    /* below PROGRAMS_MAX; if it is not 0, the descendants are killed when the main process exits */
+    uint8_t container; /* in a pod the same number, and otherwise 0; see confinement_container */
 };
 /* Starts a main process of a host, under a number that is free. On failure, returns -1 and sets e and errno. */
 int kernel_start(struct kernel *k, uint8_t host, const struct kernel_program *p, struct error *e);
@@ -141,6 +142,7 @@ struct stopped_thread { /* a thread that the caller traces, and that is stopped 
 /* Returns the threads of a host, which are stopped during all callbacks. The caller frees the array. */
 struct stopped_thread *kernel_threads(const struct kernel *k, uint8_t host, size_t *count);
 bool kernel_is_running(const struct kernel *k, uint8_t host);
+bool kernel_runs_program(const struct kernel *k, uint8_t host, uint8_t number); /* that main process */
 /* Kills the main processes whose numbers are in the mask, and their descendants, without calling on_exit. */
 void kernel_kill_programs(struct kernel *k, uint8_t host, uint32_t numbers);
 void kernel_signal(struct kernel *k, uint8_t host, uint8_t number, int signal); /* signals a main process */

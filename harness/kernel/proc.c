@@ -169,15 +169,18 @@ static void proc_uuid(struct proc_file *f) {
     append_uuid(&f->text, words);
 }
 
+/* The containers of a pod are on one machine, which does not reboot when one of them restarts. */
 static void proc_boot_id(struct proc_file *f) {
     const struct thread *t = f->reader;
+    const struct confinement *c = program_confinement(t->program);
+    const struct confinement_view *view = confinement_view(c);
     uint64_t id = hash_mix(hash_mix(t->k->options.seed, t->program->host + 1u),
-                           confinement_reboots(kernel_confinement(t->k, t->program->host)));
+                           view && view->sandbox ? view->sandbox_number : confinement_reboots(c));
     append_uuid(&f->text, (uint64_t[]){hash_u64(id), hash_u64(id + 1)});
 }
 
 static const struct program *program_of(const struct proc_file *f) { /* NULL for a zombie, and for process 1 */
-    return program_with_pid(f->reader->k, f->reader->program->host, f->pid);
+    return program_with_pid(f->reader->program, f->pid);
 }
 
 static const struct thread *thread_of(const struct proc_file *f) {

@@ -24,22 +24,22 @@
 #define PROBE_SLEEP_S 3600
 
 static const char *exec_program(const struct kernel *k, uint8_t host, const struct kernel_program *p) {
+    const struct confinement *confinement = confinement_container(kernel_confinement(k, host), p->container);
     sigset_t none;
     sigemptyset(&none);
     for (int i = 1; i < NSIG; i++) signal(i, SIG_DFL);
     sigprocmask(SIG_SETMASK, &none, NULL);
-    if (setns(k->network.endpoint[host], CLONE_NEWNET) || confinement_enter(kernel_confinement(k, host)))
-        return CONFINE_STEP;
+    if (setns(k->network.endpoint[host], CLONE_NEWNET) || confinement_enter(confinement)) return CONFINE_STEP;
     if (chdir(p->directory)) return "chdir";
     if (process_set_descriptors(p->output, p->streams, p->control ? *p->control : -1)) return "descriptors";
     if (p->stdin_open && process_keep_stdin_open()) return "stdin";
-    if (p->is_main) confinement_link_output(kernel_confinement(k, host));
+    if (p->is_main) confinement_link_output(confinement);
     if (resources_set_for_node(true)) return "setrlimit";
     if (personality(ADDR_NO_RANDOMIZE) < 0) return PERSONALITY_STEP;
     if (confinement_drop_capabilities()) return "dropping capabilities";
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)) return "prctl";
-    if (confinement_emulates_users(kernel_confinement(k, host)) && users_install_filter(true)) return "seccomp";
-    if (confinement_groups(kernel_confinement(k, host)).count && users_trace_getgroups()) return "seccomp";
+    if (confinement_emulates_users(confinement) && users_install_filter(true)) return "seccomp";
+    if (confinement_groups(confinement).count && users_trace_getgroups()) return "seccomp";
     if (filter_install()) return "seccomp";
     execve(p->path, (char *const *)(uintptr_t)p->argv, (char *const *)(uintptr_t)p->environment);
     return "exec";
@@ -62,13 +62,14 @@ static _Noreturn void run_child(struct kernel *k, uint8_t host, const struct ker
 
 /* Starts a program under ptrace and returns it. On failure, returns NULL and sets e. */
 static struct program *start_program(struct kernel *k, uint8_t host, const struct kernel_program *p, struct error *e) {
+    struct confinement *confinement = confinement_container(kernel_confinement(k, host), p->container);
     int channel[2];
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel)) {
         error_set(e, "%s: socketpair: %s", p->path, strerror(errno));
         return NULL;
     }
-    confinement_show(kernel_confinement(k, host), p->path);
-    pid_t pid = confinement_fork(kernel_confinement(k, host));
+    confinement_show(confinement, p->path);
+    pid_t pid = confinement_fork(confinement);
     if (pid == 0) run_child(k, host, p, channel[1]);
     if (pid < 0 || ptrace(PTRACE_SEIZE, pid, NULL, TRACE_OPTIONS)) {
         error_set(e, "%s: cannot trace it: %s; allow ptrace (CAP_SYS_PTRACE), or " SECCOMP_ADVICE, p->path,
@@ -81,6 +82,7 @@ static struct program *start_program(struct kernel *k, uint8_t host, const struc
     struct program *started = program_add(k, pid, host);
     struct stat log;
     started->number = p->number;
+    started->container = p->container;
     started->needs_watching = p->stdin_open; /* a read of it blocks */
     if (fstat(p->streams ? p->streams[2] : p->output, &log) == 0 && S_ISREG(log.st_mode)) {
         started->log.device = log.st_dev;
@@ -93,11 +95,10 @@ static struct program *start_program(struct kernel *k, uint8_t host, const struc
     bool failed = recv(channel[0], &failure, sizeof failure, MSG_DONTWAIT) == (ssize_t)sizeof failure;
     close(channel[0]);
     if (!executed) {
-        const char *why =
-            !failed ? ""
-            : strcmp(failure.step, "exec") == 0
-                ? confinement_exec_failure(kernel_confinement(k, host), p->directory, p->path, failure.error)
-                : strerror(failure.error);
+        const char *why = !failed ? ""
+                          : strcmp(failure.step, "exec") == 0
+                              ? confinement_exec_failure(confinement, p->directory, p->path, failure.error)
+                              : strerror(failure.error);
         const char *fix = !failed                                       ? ""
                           : strcmp(failure.step, CONFINE_STEP) == 0     ? confinement_advice(failure.error)
                           : strcmp(failure.step, PERSONALITY_STEP) == 0 ? SECCOMP_ADVICE
@@ -135,7 +136,7 @@ int kernel_start_tool(struct kernel *k, uint8_t host, const struct kernel_progra
     started->is_tool = true;
     started->is_observer = host == KERNEL_OBSERVER;
     host = started->host;
-    /* On a node, it ends with the first program that runs there. */
+    /* On a node, it ends with the first program that runs there, from its own number on. */
     while (kernel_is_running(k, host) && !k->tracer->main[host][started->number]) started->number++;
     *status = pair[0];
     started->status_fd = pair[1];

@@ -68,7 +68,7 @@ static void run_handler(struct thread *t) {
     } else if (is_user_call((int)t->call) && users_note_call(t->tid, (int)t->call, t->args[0], t->args[1])) {
         syscall_return(t, 0);               /* these native calls stop only in a container */
     } else if (t->call == CALL_getgroups) { /* likewise */
-        struct user_groups groups = confinement_groups(kernel_confinement(t->k, t->program->host));
+        struct user_groups groups = confinement_groups(program_confinement(t->program));
         syscall_return(t, users_get_groups(t->tid, &groups, t->args[0], t->args[1]));
     }
 }

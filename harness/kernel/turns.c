@@ -22,6 +22,7 @@ static struct program *fork_program(const struct program *parent, pid_t pid) {
     p->is_tool = parent->is_tool;
     p->is_observer = parent->is_observer;
     p->number = parent->number;
+    p->container = parent->container;
     p->log = parent->log;
     p->is_go = parent->is_go;
     p->watches_io = parent->watches_io;

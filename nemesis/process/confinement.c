@@ -52,6 +52,10 @@ struct confinement {
     uint32_t reboots;
     pid_t guard;
     int handles[HANDLES];
+    struct confinement *first;                    /* the container of its pod with the number 0; may be itself */
+    struct confinement *containers[PROGRAMS_MAX]; /* this and the next two are used only in that one */
+    uint32_t sandbox_number;
+    int sandbox_ipc;      /* the IPC namespace of the views with that number, unless it is 0 */
     pthread_mutex_t lock; /* protects the members below */
     int channel;
     struct guard_request *shown; /* what confinement_show has requested; a reboot requests it again */
@@ -123,13 +127,14 @@ static _Noreturn void guard_run(const struct confinement_options *o, int channel
 }
 
 static int start_guard(struct confinement *c, struct setup_result *r) {
+    const struct confinement *first = c->first;
     int channel[2];
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel)) return record_failure(r, "a socket pair");
     c->channel = channel[0];
     c->guard = (pid_t)syscall(SYS_clone, NAMESPACE_FLAGS | SIGCHLD, NULL, NULL, NULL, NULL);
     if (c->guard == 0)
-        guard_run(&(struct confinement_options){c->host_name, c->hosts, c->network, c->view, c->needs_dns,
-                                                c->resolver_options},
+        guard_run(&(struct confinement_options){first->host_name, first->hosts, first->network, c->view,
+                                                first->needs_dns, first->resolver_options},
                   channel[1]);
     if (c->guard > 0) errno = ESRCH; /* the default error, used if the guard dies without a report */
     record_failure(r, "their namespaces");
@@ -151,6 +156,21 @@ static int open_namespaces(struct confinement *c, struct setup_result *r) {
     return 0;
 }
 
+/* The container that boots first in a sandbox gives its IPC namespace to all later ones. */
+static int join_sandbox(struct confinement *c, struct setup_result *r) {
+    struct confinement *first = c->first;
+    if (!c->view || !c->view->sandbox) return 0;
+    if (c->view->sandbox_number == first->sandbox_number)
+        return dup3(first->sandbox_ipc, c->handles[IPC], O_CLOEXEC) < 0 ? record_failure(r, "their IPC") : 0;
+
+    int ipc = fcntl(c->handles[IPC], F_DUPFD_CLOEXEC, 0);
+    if (ipc < 0) return record_failure(r, "their IPC");
+    if (first->sandbox_number) close(first->sandbox_ipc);
+    first->sandbox_number = c->view->sandbox_number;
+    first->sandbox_ipc = ipc;
+    return 0;
+}
+
 static void send_request(const struct confinement *c, const struct guard_request *q) {
     while (send(c->channel, q, sizeof *q, MSG_NOSIGNAL) < 0 && errno == EINTR) continue;
 }
@@ -169,11 +189,15 @@ const char *confinement_advice(int error) {
                              "kernel.apparmor_restrict_unprivileged_userns=0 or kernel.unprivileged_userns_clone=1)";
 }
 
-static int boot(struct confinement *c, struct error *e) {
-    struct setup_result r = {0};
+static void forget_guard(struct confinement *c) {
+    c->guard = 0;
     c->channel = -1;
     for (int i = 0; i < HANDLES; i++) c->handles[i] = -1;
-    if (start_guard(c, &r) || open_namespaces(c, &r)) {
+}
+
+static int boot(struct confinement *c, struct error *e) {
+    struct setup_result r = {0};
+    if (start_guard(c, &r) || open_namespaces(c, &r) || join_sandbox(c, &r)) {
         bool has_cure = r.error == EPERM || r.error == ENOSPC;
         return error_set(e, "cannot confine the nodes: cannot set up %s: %s%s%s", r.subject, strerror(r.error),
                          has_cure ? "; " : "", has_cure ? confinement_advice(r.error) : "");
@@ -188,10 +212,9 @@ static void shut_down(struct confinement *c) {
     for (int i = 0; i < HANDLES; i++)
         if (c->handles[i] >= 0) close(c->handles[i]);
     if (c->channel >= 0) close(c->channel);
-    if (c->guard <= 0) return;
-    kill(c->guard, SIGKILL);
-    while (waitpid(c->guard, NULL, __WALL) < 0 && errno == EINTR) continue;
-    c->guard = 0;
+    if (c->guard > 0) kill(c->guard, SIGKILL);
+    while (c->guard > 0 && waitpid(c->guard, NULL, __WALL) < 0 && errno == EINTR) continue;
+    forget_guard(c);
 }
 
 struct confinement *confinement_new(const struct confinement_options *o, struct error *e) {
@@ -199,10 +222,42 @@ struct confinement *confinement_new(const struct confinement_options *o, struct 
     *c = (struct confinement){.host_name = xstrdup(o->host_name), .hosts = xstrdup(o->hosts), .network = o->network};
     c->needs_dns = o->needs_dns;
     c->resolver_options = xstrdup(o->resolver_options ? o->resolver_options : "");
+    c->first = c->containers[0] = c;
     pthread_mutex_init(&c->lock, NULL);
+    forget_guard(c);
     if (boot(c, e) == 0) return c;
     confinement_free(c);
     return NULL;
+}
+
+struct confinement *confinement_add_container(struct confinement *c, uint8_t number) {
+    assert(c->first == c && number < PROGRAMS_MAX);
+    if (c->containers[number]) return c->containers[number];
+    struct confinement *added = xcalloc(1, sizeof *added);
+    added->first = c;
+    pthread_mutex_init(&added->lock, NULL);
+    forget_guard(added);
+
+    pthread_mutex_lock(&c->lock);
+    added->shown = xcalloc(c->shown_count + 1, sizeof *c->shown);
+    for (size_t i = 0; i < c->shown_count; i++) added->shown[added->shown_count++] = c->shown[i];
+    pthread_mutex_unlock(&c->lock);
+    return c->containers[number] = added;
+}
+
+struct confinement *confinement_container(struct confinement *c, uint8_t number) {
+    return c->containers[number];
+}
+
+void confinement_stop_containers(struct confinement *c) {
+    for (size_t i = 1; i < PROGRAMS_MAX; i++) {
+        struct confinement *other = c->containers[i];
+        if (!other) continue;
+        pthread_mutex_lock(&other->lock);
+        shut_down(other);
+        other->view = NULL;
+        pthread_mutex_unlock(&other->lock);
+    }
 }
 
 int confinement_reboot(struct confinement *c, struct error *e) {
@@ -216,6 +271,10 @@ int confinement_reboot(struct confinement *c, struct error *e) {
 
 uint32_t confinement_reboots(const struct confinement *c) {
     return c->reboots;
+}
+
+const char *confinement_hosts(const struct confinement *c) {
+    return c->hosts;
 }
 
 /* Writes to the guard's file in memory. That is no longer mounted if somebody has replaced the machine's own file. */
@@ -238,6 +297,8 @@ int confinement_set_hosts(struct confinement *c, const char *hosts, struct error
 
 void confinement_free(struct confinement *c) {
     if (!c) return;
+    for (size_t i = 1; i < PROGRAMS_MAX; i++) confinement_free(c->containers[i]);
+    if (c->sandbox_number) close(c->sandbox_ipc);
     shut_down(c);
     free(c->shown);
     free(c->hosts);
@@ -531,7 +592,7 @@ void confinement_rename(struct confinement *c, const char *host_name) {
 }
 
 const char *confinement_host_name(const struct confinement *c) {
-    return c->host_name;
+    return c->first->host_name;
 }
 
 int confinement_drop_capabilities(void) {

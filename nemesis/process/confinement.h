@@ -27,7 +27,9 @@ struct confinement_view {   /* the files of a container, which programs see in p
         bool read_only;
     } * mounts;
     size_t mounts_count;
-    uint32_t layer; /* counts from 1 the file systems that have been mounted at `root` */
+    uint32_t layer;      /* counts from 1 the file systems that have been mounted at `root` */
+    const char *sandbox; /* in a pod, a file system in memory, whose folder `shm` becomes /dev/shm; otherwise NULL */
+    uint32_t sandbox_number; /* counts them from 1; a node's containers with the same number share an IPC namespace */
 };
 
 struct user_ids {
@@ -56,7 +58,14 @@ void confinement_free(struct confinement *c);
 /* Like confinement_free, but starts anew: /tmp and shared memory are empty, and process ids begin at 2. */
 int confinement_reboot(struct confinement *c, struct error *e);
 uint32_t confinement_reboots(const struct confinement *c);
+const char *confinement_hosts(const struct confinement *c);
 int confinement_set_hosts(struct confinement *c, const char *hosts, struct error *e); /* rewrites /etc/hosts */
+
+/* Each container of a pod has a confinement. Number 0 is the node's own, `c`, which frees the others. They have its
+ * network, and get its host name and /etc/hosts at each boot. One that was just added boots with its first view. */
+struct confinement *confinement_add_container(struct confinement *c, uint8_t number); /* or returns the existing one */
+struct confinement *confinement_container(struct confinement *c, uint8_t number);     /* NULL unless it was added */
+void confinement_stop_containers(struct confinement *c); /* all but number 0; each is as if it was just added */
 
 #define USER_NOBODY 65534u /* the id of a user and a group that every /etc/passwd has */
 /* Later programs run with this user and group id, and without capabilities unless it is 0. A user namespace gives the

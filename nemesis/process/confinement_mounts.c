@@ -297,14 +297,17 @@ static int open_source(const char *path, int *out, struct setup_result *r) {
 
 static int enter_view(const struct confinement_options *o, int hidden[COVERED_FOLDERS], struct setup_result *r) {
     const struct confinement_view *v = o->view;
-    int root, tmp, sources[CONFINEMENT_MOUNTS_MAX] = {0};
+    int root, tmp, sandbox, sources[CONFINEMENT_MOUNTS_MAX] = {0};
     if (open_source("/", &hidden[ROOT_FOLDER], r) || open_source(v->root, &root, r) || open_source(v->tmp, &tmp, r))
         return -1;
+    if (open_source(v->sandbox, &sandbox, r)) return -1;
     for (size_t i = 0; i < v->mounts_count; i++)
         if (open_source(v->mounts[i].source, &sources[i], r)) return -1;
 
     if (mount_memory(STAGE, r) || enter_image(root, hidden[ROOT_FOLDER], r) || set_names(o, r) ||
         make_private_folders(tmp, hidden, r))
+        return -1;
+    if (v->sandbox && bind_descriptor(openat(sandbox, "shm", O_PATH | O_NOFOLLOW | O_CLOEXEC), "/dev/shm", r))
         return -1;
     for (size_t i = 0; i < v->mounts_count; i++)
         if (add_mount(&v->mounts[i], sources[i], r)) return -1;

@@ -45,7 +45,7 @@ struct process_options {
     /* Called on another thread while the process, or a descendant, is stopped after an exec. May be NULL. */
     void (*on_exec)(void *ctx, pid_t pid);
     void *ctx;
-    bool is_main;    /* it is a node's first program; see confinement_link_output */
+    bool is_main;    /* it is the first program of its confinement; see confinement_link_output */
     bool stdin_open; /* see process_keep_stdin_open */
 };
 

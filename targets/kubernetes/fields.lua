@@ -104,7 +104,7 @@ local items = list(object { key = required(text), path = required(text), mode = 
 local pod_items = list(object { path = required(text), mode = number(), fieldRef = field_ref,
   resourceFieldRef = resource_ref })
 local volume = object {
-  name = required(text), emptyDir = object({}, "medium sizeLimit"),
+  name = required(text), emptyDir = object({ medium = text }, "sizeLimit"),
   persistentVolumeClaim = object { claimName = required(text), readOnly = boolean },
   ephemeral = object { volumeClaimTemplate = object { metadata = metadata, spec = claim } },
   configMap = object { name = required(text), items = items, defaultMode = number(), optional = boolean },

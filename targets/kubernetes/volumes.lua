@@ -83,8 +83,10 @@ local function add_mount(mounts, workload, container, given, subpath)
   local claim = volume.persistentVolumeClaim
   local read_only = given.readOnly or claim and claim.readOnly or nil
   if claim then use_claim(workload, claim, not read_only) end
-  mounts[#mounts + 1] = { type = "volume", source = given.name, target = given.mountPath, read_only = read_only,
-    subpath = subpath ~= "" and subpath or nil, ephemeral = not (claim or is_template) or nil }
+  local is_in_memory = volume.emptyDir and (volume.emptyDir.medium or "") ~= ""
+  mounts[#mounts + 1] = { type = is_in_memory and "tmpfs" or "volume", source = given.name, target = given.mountPath,
+    read_only = read_only, subpath = subpath ~= "" and subpath or nil,
+    ephemeral = not (claim or is_template or is_in_memory) or nil }
 end
 
 -- `expand` replaces the container's variables in a text.

@@ -20,6 +20,7 @@ struct third_party_tool {                 /* a program that a function of the ta
     const int *streams;                   /* its standard input, output and error */
     uint8_t node;                         /* where it runs; NODE_NONE: beside the clients */
     const char *directory;                /* to work in; NULL lets the host choose */
+    uint8_t program;                      /* on a node that is a pod: the number of the container in which it runs */
 };
 #define TOOL_NODE_IS_DOWN "the node is down"
 

@@ -138,7 +138,8 @@ static struct proc_candidate on_opened(struct thread *t, const struct open_call 
     if (!S_ISREG(st.stx_mode)) return NO_CANDIDATE;
     if (is_program_log(t, &st)) fcntl(copy, F_SETFL, fcntl(copy, F_GETFL) | O_APPEND);
     const struct kernel_events *events = t->k->events;
-    if (flags & O_ACCMODE && events->on_open) events->on_open(events->ctx, t->program->host, copy);
+    if (flags & O_ACCMODE && events->on_open)
+        events->on_open(events->ctx, t->program->host, t->program->container, copy);
     if (flags & (O_ACCMODE | O_CREAT))
         inode_watch(t, descriptor_path(copy).text, &st, flags & (O_CREAT | O_TRUNC | O_TMPFILE) && !st.stx_size);
     else if (!st.stx_dev_major && !st.stx_blocks) /* as are all files of /proc and /sys */

@@ -10,6 +10,9 @@
  *
  * A container has more file systems than the table of places can list: up to three for its overlay, and one for each
  * tmpfs. Linux gives them whichever device numbers are free, so we number them in the order in which we meet them.
+ *
+ * The containers of a pod show the same device numbers for their own /tmp, /proc and so on, but the files in them are
+ * different. A file on the disk or in the pod's shared memory has the same number and times for all of them.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -19,6 +22,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/inotify.h>
+#include <sys/socket.h>
 #include <sys/statfs.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
@@ -27,6 +31,7 @@
 
 #define FIRST_NUMBER 2000000000u /* above the inode numbers of most disks, and small enough for an int */
 #define FIRST_DEVICE 1000u       /* the minor number of the first place */
+#define SHARED_MEMORY_PLACE 3u
 #define MQUEUE_MAGIC 0x19800202
 #define NAME_EVENTS (IN_CREATE | IN_DELETE | IN_MOVE)
 #define STATUS_EVENTS (IN_ATTRIB | IN_MOVE_SELF)
@@ -40,13 +45,19 @@
 static const struct place {
     const char *path; /* below /proc/PID; NULL stands for the folder of kernel_options */
     long type;
-    bool is_own; /* only the run creates files there, so their inode numbers repeat */
+    bool is_own;    /* only the run creates files there, so their inode numbers repeat */
+    bool is_shared; /* between the containers of a pod */
 } places[] = {
-    {"cwd", FUSE_SUPER_MAGIC, true},   {"cwd", TMPFS_MAGIC, true},
-    {"root/tmp", TMPFS_MAGIC, true},   {"root/dev/shm", TMPFS_MAGIC, true},
-    {NULL, TMPFS_MAGIC, true},         {"root/run", TMPFS_MAGIC},
-    {"root/dev", TMPFS_MAGIC},         {"root/dev/pts", DEVPTS_SUPER_MAGIC},
-    {"root/dev/mqueue", MQUEUE_MAGIC}, {"root/proc", PROC_SUPER_MAGIC},
+    {"cwd", FUSE_SUPER_MAGIC, true, true},
+    {"cwd", TMPFS_MAGIC, true, true},
+    {"root/tmp", TMPFS_MAGIC, true},
+    [SHARED_MEMORY_PLACE] = {"root/dev/shm", TMPFS_MAGIC, true, true},
+    {NULL, TMPFS_MAGIC, true, true},
+    {"root/run", TMPFS_MAGIC},
+    {"root/dev", TMPFS_MAGIC},
+    {"root/dev/pts", DEVPTS_SUPER_MAGIC},
+    {"root/dev/mqueue", MQUEUE_MAGIC},
+    {"root/proc", PROC_SUPER_MAGIC},
     {"root/sys", SYSFS_MAGIC},
 };
 #define PLACES (sizeof places / sizeof *places)
@@ -56,6 +67,13 @@ struct inode {
     struct statx_timestamp accessed, born, changed, modified;
 };
 
+struct file_systems { /* those that one container of a host sees */
+    uint8_t host, container;
+    dev_t devices[PLACES];   /* the real ones, or 0 */
+    uint32_t reboots, layer; /* of the confinement and its view; the layer is 0 without a view */
+    dev_t names;             /* the real device of the /etc/hosts that harrow has made, or 0 */
+};
+
 struct inodes {
     int watcher;         /* an inotify descriptor */
     bool has_overflowed; /* it has lost events */
@@ -63,17 +81,24 @@ struct inodes {
     size_t count, capacity;
     struct map64 by_identity, by_watch; /* indexes into `all` */
     uint64_t numbers_used;
-    dev_t devices[KERNEL_HOSTS_MAX][PLACES]; /* the real ones, or 0 */
-    const char *disks[KERNEL_HOSTS_MAX];     /* see struct kernel_program */
+    struct file_systems seen[KERNEL_HOSTS_MAX][PROGRAMS_MAX];
+    bool is_pod[KERNEL_HOSTS_MAX];
+    dev_t sockets;                       /* their real device */
+    const char *disks[KERNEL_HOSTS_MAX]; /* see struct kernel_program */
     uint64_t stamped_ns[KERNEL_HOSTS_MAX];
-    struct {
-        uint32_t reboots, layer; /* of the confinement and its view; the layer is 0 without a view */
-        dev_t names;             /* the real device of the /etc/hosts that harrow has made, or 0 */
-    } boots[KERNEL_HOSTS_MAX];
     struct map64 minors; /* our numbers for the devices of containers */
     uint32_t minors_used;
     struct timespec began; /* by the clock with which Linux stamps files */
 };
+
+static dev_t device_of_sockets(void) {
+    struct stat st;
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) return 0;
+    dev_t device = fstat(fd, &st) ? 0 : st.st_dev;
+    close(fd);
+    return device;
+}
 
 struct inodes *inodes_new(struct error *e) {
     int watcher = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
@@ -86,6 +111,9 @@ struct inodes *inodes_new(struct error *e) {
     }
     struct inodes *s = xcalloc(1, sizeof *s);
     s->watcher = watcher;
+    for (uint8_t host = 0; host < KERNEL_HOSTS_MAX; host++)
+        for (uint8_t i = 0; i < PROGRAMS_MAX; i++) s->seen[host][i] = (struct file_systems){host, i};
+    s->sockets = device_of_sockets();
     clock_gettime(CLOCK_REALTIME_COARSE, &s->began);
     return s;
 }
@@ -127,83 +155,91 @@ bool is_program_log(const struct thread *t, const struct statx *st) {
     return st->stx_ino == t->program->log.inode && device_of(st) == t->program->log.device;
 }
 
-static const struct place *place_of(const struct inodes *s, uint8_t host, const struct statx *real) {
+static struct file_systems *seen_by(const struct thread *t) {
+    return &t->k->inodes->seen[t->program->host][t->program->container];
+}
+
+static const struct place *place_of(const struct file_systems *seen, const struct statx *real) {
     for (size_t i = 0; i < PLACES; i++)
-        if (s->devices[host][i] == device_of(real)) return &places[i];
+        if (seen->devices[i] == device_of(real)) return &places[i];
     return NULL;
 }
 
 /* With `is_fresh`, the device has just been mounted, and may have the real number of one that is gone. */
-static uint32_t number_device(struct inodes *s, uint8_t host, dev_t device, bool is_fresh) {
+static uint32_t number_device(struct inodes *s, const struct file_systems *seen, dev_t device, bool is_fresh) {
     bool is_new;
-    uint64_t *minor = map64_put(&s->minors, hash_mix(hash_mix(host + 1u, s->boots[host].layer), device), &is_new);
+    uint64_t *minor = map64_put(&s->minors, hash_mix(hash_mix(seen->host + 1u, seen->layer), device), &is_new);
     if (is_new || is_fresh) *minor = FIRST_DEVICE + PLACES + ++s->minors_used;
     return (uint32_t)*minor;
 }
 
 /* Returns the minor number that programs see for the file's device, or 0 if they see the real device. */
-static uint32_t shown_minor(struct inodes *s, uint8_t host, const struct statx *real) {
-    const struct place *place = place_of(s, host, real);
+static uint32_t shown_minor(struct inodes *s, const struct file_systems *seen, const struct statx *real) {
+    const struct place *place = place_of(seen, real);
     if (place) return FIRST_DEVICE + (uint32_t)(place - places);
-    if (device_of(real) == s->boots[host].names) return FIRST_DEVICE + PLACES;
-    return s->boots[host].layer && !real->stx_dev_major ? number_device(s, host, device_of(real), false) : 0;
+    if (device_of(real) == seen->names) return FIRST_DEVICE + PLACES;
+    if (s->is_pod[seen->host] && device_of(real) == s->sockets) return 0; /* /proc/net/tcp lists all its sockets */
+    return seen->layer && !real->stx_dev_major ? number_device(s, seen, device_of(real), false) : 0;
 }
 
 /* A file keeps its identity when its disk is mounted again after a power loss. */
-static uint64_t identity_of(struct inodes *s, uint8_t host, const struct statx *real) {
-    uint32_t minor = shown_minor(s, host, real);
-    uint64_t device = minor ? hash_mix(host + 1u, minor - FIRST_DEVICE) : hash_u64(device_of(real));
+static uint64_t identity_of(struct inodes *s, const struct file_systems *seen, const struct statx *real) {
+    uint32_t minor = shown_minor(s, seen, real);
+    const struct place *place = place_of(seen, real);
+    uint32_t owner = seen->host + 1u + (place && !place->is_shared ? seen->container * KERNEL_HOSTS_MAX : 0u);
+    uint64_t device = minor ? hash_mix(owner, minor - FIRST_DEVICE) : hash_u64(device_of(real));
     return hash_mix(device, real->stx_ino);
 }
 
-static bool is_machine_file(const struct inodes *s, uint8_t host, const struct statx *real) {
-    return !place_of(s, host, real) && real->stx_nlink &&
+static bool is_machine_file(const struct file_systems *seen, const struct statx *real) {
+    return !place_of(seen, real) && real->stx_nlink &&
            (S_ISREG(real->stx_mode) || S_ISDIR(real->stx_mode) || S_ISLNK(real->stx_mode));
 }
 
-static void renew(struct kernel *k, uint8_t host, struct inode *inode, const struct statx *real, bool keeps_number) {
-    const struct place *place = place_of(k->inodes, host, real);
-    struct statx_timestamp now = inode_time_now(k, host);
+static void renew(struct kernel *k, const struct file_systems *seen, struct inode *inode, const struct statx *real,
+                  bool keeps_number) {
+    const struct place *place = place_of(seen, real);
+    struct statx_timestamp now = inode_time_now(k, seen->host);
     /* Volumes share a file system with harrow's logs and links, whose count differs. So containers get our numbers. */
-    keeps_number |= place && place->is_own && !k->inodes->boots[host].layer;
+    keeps_number |= place && place->is_own && !seen->layer;
     *inode =
         (struct inode){keeps_number ? real->stx_ino : FIRST_NUMBER + k->inodes->numbers_used++, now, now, now, now};
 }
 
 /* `real` is what Linux says about the file. The result is valid until the next call. */
-static struct inode *inode_get(struct kernel *k, uint8_t host, const struct statx *real) {
+static struct inode *inode_get(struct kernel *k, const struct file_systems *seen, const struct statx *real) {
     struct inodes *s = k->inodes;
     bool is_new;
-    uint64_t *index = map64_put(&s->by_identity, identity_of(s, host, real), &is_new);
+    uint64_t *index = map64_put(&s->by_identity, identity_of(s, seen, real), &is_new);
     if (is_new) {
         ARRAY_ROOM(s->all, s->count, s->capacity);
         *index = s->count++;
-        renew(k, host, &s->all[*index], real, is_machine_file(s, host, real));
+        renew(k, seen, &s->all[*index], real, is_machine_file(seen, real));
     }
     return &s->all[*index];
 }
 
 uint64_t file_number(struct kernel *k, uint8_t host, int fd) {
     struct statx st = file_status(fd);
-    return st.stx_mask ? inode_get(k, host, &st)->number : 0;
+    return st.stx_mask ? inode_get(k, &k->inodes->seen[host][0], &st)->number : 0;
 }
 
 void inode_watch(const struct thread *t, const char *path, const struct statx *real, bool may_be_new) {
     struct inodes *s = t->k->inodes;
     int watch =
         inotify_add_watch(s->watcher, path, STATUS_EVENTS | (S_ISDIR(real->stx_mode) ? NAME_EVENTS : IN_MODIFY));
-    struct inode *inode = inode_get(t->k, t->program->host, real);
+    struct inode *inode = inode_get(t->k, seen_by(t), real);
     bool is_new = true; /* Linux reuses inode numbers, but not watches */
     if (watch >= 0)
         *map64_put(&s->by_watch, (uint64_t)watch, &is_new) = (uint64_t)(inode - s->all);
     else if (errno == ENOSPC)
         report_finding(t, FINDING_NOT_REPEATABLE, "times of files stand still; raise fs.inotify.max_user_watches");
-    if (is_new && may_be_new) renew(t->k, t->program->host, inode, real, false);
+    if (is_new && may_be_new) renew(t->k, seen_by(t), inode, real, false);
 }
 
 /* inotify does not report writes to a file in memory, such as a node's log. */
 void inode_on_log_write(const struct thread *t, const struct statx *real) {
-    struct inode *inode = inode_get(t->k, t->program->host, real);
+    struct inode *inode = inode_get(t->k, seen_by(t), real);
     inode->modified = inode->changed = inode_time_now(t->k, t->program->host);
 }
 
@@ -259,17 +295,31 @@ static dev_t device_at(const struct thread *t, const char *inner, long type) {
 /* Finds the file systems besides the places that each boot mounts anew. */
 static void note_boot(const struct thread *t) {
     struct inodes *s = t->k->inodes;
-    uint8_t host = t->program->host;
-    const struct confinement *c = kernel_confinement(t->k, host);
+    struct file_systems *seen = seen_by(t);
+    const struct confinement *c = program_confinement(t->program);
     const struct confinement_view *view = confinement_view(c);
-    s->boots[host].layer = view ? view->layer : 0;
-    s->boots[host].names = view ? 0 : device_at(t, "/etc/hosts", TMPFS_MAGIC); /* a container has it on its /dev */
-    if (!view || s->boots[host].reboots == confinement_reboots(c)) return;
+    s->is_pod[seen->host] = view && view->sandbox;
+    seen->layer = view ? view->layer : 0;
+    seen->names = view ? 0 : device_at(t, "/etc/hosts", TMPFS_MAGIC); /* a container has it on its /dev */
+    if (!view || seen->reboots == confinement_reboots(c)) return;
 
-    s->boots[host].reboots = confinement_reboots(c);
-    number_device(s, host, device_at(t, "/sys/class/net", SYSFS_MAGIC), true);
+    seen->reboots = confinement_reboots(c);
+    number_device(s, seen, device_at(t, "/sys/class/net", SYSFS_MAGIC), true);
     for (size_t i = 0; i < view->mounts_count; i++)
-        if (!view->mounts[i].source) number_device(s, host, device_at(t, view->mounts[i].target, TMPFS_MAGIC), true);
+        if (!view->mounts[i].source) number_device(s, seen, device_at(t, view->mounts[i].target, TMPFS_MAGIC), true);
+}
+
+/* One file system has a pod's /dev/shm and its volumes in memory. A container may mount such a volume over another
+ * place, or another volume over /dev/shm. */
+static void note_sandbox(const struct thread *t) {
+    const struct confinement_view *view = confinement_view(program_confinement(t->program));
+    dev_t *devices = seen_by(t)->devices;
+    struct stat st;
+    if (!view || !view->sandbox || stat(view->sandbox, &st)) return;
+    for (size_t i = 0; i < PLACES; i++)
+        if (devices[i] == st.st_dev) devices[i] = 0;
+    devices[SHARED_MEMORY_PLACE] = st.st_dev;
+    watch_tree(t, (char *)(uintptr_t)view->sandbox, st.st_dev);
 }
 
 void inodes_set_disk(struct inodes *s, uint8_t host, const char *disk) {
@@ -278,7 +328,7 @@ void inodes_set_disk(struct inodes *s, uint8_t host, const char *disk) {
 
 void inodes_on_start(const struct thread *t) {
     uint8_t host = t->program->host;
-    dev_t *devices = t->k->inodes->devices[host];
+    dev_t *devices = seen_by(t)->devices;
     const char *disk = t->k->inodes->disks[host];
     char path[PATH_MAX];
     note_boot(t);
@@ -294,6 +344,7 @@ void inodes_on_start(const struct thread *t) {
         devices[i] = st.st_dev;
         if (places[i].is_own && places[i].path && !is_caller_host(t->k, host)) watch_tree(t, path, st.st_dev);
     }
+    note_sandbox(t);
     snprintf(path, sizeof path, "/proc/%d/fd/%d", t->tid, STDOUT_FILENO);
     watch_path(t, path, true);
 }
@@ -315,19 +366,19 @@ static void disguise_machine_file(const struct inodes *s, struct statx *st, bool
 }
 
 /* Turns a real status into a simulated one. */
-static void inode_disguise(struct kernel *k, uint8_t host, struct statx *st) {
-    const struct place *place = place_of(k->inodes, host, st);
+static void inode_disguise(struct kernel *k, const struct file_systems *seen, struct statx *st) {
+    const struct place *place = place_of(seen, st);
     bool is_own = place && place->is_own;
-    uint32_t minor = shown_minor(k->inodes, host, st);
+    uint32_t minor = shown_minor(k->inodes, seen, st);
     bool is_untracked =
-        is_machine_file(k->inodes, host, st) && !map64_get(&k->inodes->by_identity, identity_of(k->inodes, host, st));
+        is_machine_file(seen, st) && !map64_get(&k->inodes->by_identity, identity_of(k->inodes, seen, st));
     /* No thread stops at `symlink`, so we first meet a container's new link here. It needs our number; see renew. */
     bool is_new_link = is_untracked && minor && S_ISLNK(st->stx_mode) && is_modified_since(st, k->inodes->began);
     if (is_untracked && !is_new_link) {
         disguise_machine_file(k->inodes, st, minor != 0);
     } else {
-        struct inode *inode = inode_get(k, host, st);
-        if (is_new_link) renew(k, host, inode, st, false);
+        struct inode *inode = inode_get(k, seen, st);
+        if (is_new_link) renew(k, seen, inode, st, false);
         st->stx_ino = inode->number;
         st->stx_atime = inode->accessed;
         st->stx_btime = inode->born;
@@ -366,7 +417,7 @@ void handle_stat(struct thread *t) {
     if (syscall_execute(t) || !memory_read(t, at, &st, sizeof st)) return;
     struct statx seen = statx_of(&st);
     inodes_update_for(t);
-    inode_disguise(t->k, t->program->host, &seen);
+    inode_disguise(t->k, seen_by(t), &seen);
     st.st_dev = makedev(seen.stx_dev_major, seen.stx_dev_minor);
     st.st_ino = seen.stx_ino;
     st.st_nlink = seen.stx_nlink;
@@ -385,7 +436,7 @@ void handle_statx(struct thread *t) {
     args[3] |= STATX_BASIC_STATS;
     if (syscall_execute_as(t, CALL_statx, args) || !memory_read(t, args[4], &st, sizeof st)) return;
     inodes_update_for(t);
-    inode_disguise(t->k, t->program->host, &st);
+    inode_disguise(t->k, seen_by(t), &st);
     st.stx_mask &= ~MOUNT_ID_FIELDS; /* as before Linux 5.8 */
     st.stx_mnt_id = 0;
     memory_write(t, args[4], &st, sizeof st);
@@ -462,7 +513,7 @@ void handle_utimes(struct thread *t) {
     if (S_ISREG(real.stx_mode)) inode_watch(t, descriptor_path(copy).text, &real, false);
     inodes_update_for(t);
     read_times(t, t->args[path_arg + 1], times);
-    struct inode *inode = inode_get(t->k, host, &real);
+    struct inode *inode = inode_get(t->k, seen_by(t), &real);
     inode->changed = inode_time_now(t->k, host);
     set_time(&inode->accessed, times[0], inode->changed);
     set_time(&inode->modified, times[1], inode->changed);
@@ -481,7 +532,7 @@ void handle_readlink(struct thread *t) {
     if (copy < 0) return;
     char *number = strchr(text, '[') + 1;
     snprintf(number, sizeof text - (size_t)(number - text), "%llu]",
-             (unsigned long long)inode_get(t->k, t->program->host, &real)->number);
+             (unsigned long long)inode_get(t->k, seen_by(t), &real)->number);
     if (strlen(text) < room) room = strlen(text);
     syscall_return(t, memory_write(t, at, text, room) ? (int64_t)room : -EFAULT);
 }

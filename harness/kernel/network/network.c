@@ -222,7 +222,7 @@ int address_write(const struct thread *t, struct address a, int family) {
 /* We bind for the program, with more rights than it may have. */
 bool is_port_forbidden(struct thread *t, const struct raw_address *a) {
     uint16_t port = ntohs(a->v4.sin_port);
-    if (confinement_view(kernel_confinement(t->k, t->program->host))) return false; /* as in Docker */
+    if (confinement_view(program_confinement(t->program))) return false; /* as in Docker */
     return port && port < IPPORT_RESERVED && syscall_execute_as(t, CALL_geteuid, (uint64_t[6]){0}) != 0;
 }
 

@@ -146,6 +146,10 @@ bool kernel_is_running(const struct kernel *k, uint8_t host) {
     return false;
 }
 
+bool kernel_runs_program(const struct kernel *k, uint8_t host, uint8_t number) {
+    return k->tracer->main[host][number] != 0;
+}
+
 void handle_child_wait(struct thread *t) {
     if (t->args[t->call == CALL_wait4 ? 2 : 3] & WNOHANG) pace_note_fruitless(t);
     if (!syscall_try(t, t->args))

@@ -37,7 +37,8 @@ static struct thread *find_subject(struct thread *t) {
     if (id == 0) return t;
     for (size_t i = 0; i < t->k->tracer->threads_count; i++) {
         struct thread *other = t->k->tracer->threads[i];
-        if (other->program && other->program->host == t->program->host && thread_inner_tid(other) == id) return other;
+        if (other->program && in_same_container(other->program, t->program) && thread_inner_tid(other) == id)
+            return other;
     }
     return NULL;
 }
@@ -100,7 +101,7 @@ struct clock processor_clock_find(const struct thread *t, clockid_t id) {
         const struct thread *owner = inner ? thread_with_tid(t->program, inner) : t;
         return owner ? (struct clock){TIME_PROCESSOR, .thread = owner->tid} : (struct clock){TIME_NEVER};
     }
-    const struct program *owner = inner ? program_with_pid(t->k, t->program->host, inner) : t->program;
+    const struct program *owner = inner ? program_with_pid(t->program, inner) : t->program;
     return owner ? (struct clock){TIME_PROCESSOR, .program = owner->pid} : (struct clock){TIME_NEVER};
 }
 
@@ -164,7 +165,7 @@ static struct zombie child_times(struct program *parent, pid_t inner_pid, bool r
         }
         return z;
     }
-    const struct program *p = program_with_pid(parent->k, parent->host, inner_pid);
+    const struct program *p = program_with_pid(parent, inner_pid);
     return p ? (struct zombie){inner_pid, p->schedule->processor_ns, p->schedule->children_processor_ns}
              : (struct zombie){0};
 }

@@ -136,7 +136,7 @@ void kernel_signal(struct kernel *k, uint8_t host, uint8_t number, int signal_nu
 static struct program *find_receiver(const struct thread *t) {
     pid_t pid = (pid_t)t->args[0];
     if (t->call == CALL_tkill || t->call == CALL_pidfd_send_signal || pid <= 0) return NULL;
-    return program_with_pid(t->k, t->program->host, pid);
+    return program_with_pid(t->program, pid);
 }
 
 void handle_kill(struct thread *t) {

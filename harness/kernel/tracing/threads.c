@@ -53,10 +53,19 @@ struct stopped_thread *kernel_threads(const struct kernel *k, uint8_t host, size
     return all;
 }
 
-struct program *program_with_pid(const struct kernel *k, uint8_t host, pid_t inner_pid) {
-    for (size_t i = 0; i < k->tracer->programs_count; i++)
-        if (k->tracer->programs[i]->host == host && program_inner_pid(k->tracer->programs[i]) == inner_pid)
-            return k->tracer->programs[i];
+struct confinement *program_confinement(const struct program *p) {
+    return confinement_container(kernel_confinement(p->k, p->host), p->container);
+}
+
+bool in_same_container(const struct program *a, const struct program *b) {
+    return a->host == b->host && a->container == b->container;
+}
+
+struct program *program_with_pid(const struct program *asker, pid_t inner_pid) {
+    const struct tracer *tracer = asker->k->tracer;
+    for (size_t i = 0; i < tracer->programs_count; i++)
+        if (in_same_container(tracer->programs[i], asker) && program_inner_pid(tracer->programs[i]) == inner_pid)
+            return tracer->programs[i];
     return NULL;
 }
 

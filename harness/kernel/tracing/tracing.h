@@ -140,9 +140,10 @@ struct program {             /* one traced process */
     int status_fd;               /* the socket to which a tool's exit status is sent, or -1 */
     struct process_crash *crash; /* of such a tool, to be sent after its status; or NULL */
     uint8_t host;
-    uint8_t number;   /* of the main process that it is or descends from */
-    uint32_t threads; /* live threads */
-    char name[32];    /* of the file that it last executed */
+    uint8_t number;    /* of the main process that it is or descends from */
+    uint8_t container; /* of its host; each has its own files and process ids */
+    uint32_t threads;  /* live threads */
+    char name[32];     /* of the file that it last executed */
     struct {
         dev_t device;
         ino_t inode;
@@ -269,10 +270,12 @@ int descriptor_receive(struct thread *t, uint64_t channel, int flags, uint32_t *
 
 /* threads.c */
 void tracer_free(struct tracer *tracer);
-/* These four use ids as the node sees them. */
+struct confinement *program_confinement(const struct program *p);
+bool in_same_container(const struct program *a, const struct program *b);
+/* These four use ids as the programs of a container see them. */
 pid_t program_inner_pid(struct program *p);
 pid_t thread_inner_tid(struct thread *t);
-struct program *program_with_pid(const struct kernel *k, uint8_t host, pid_t inner_pid); /* NULL if there is none */
+struct program *program_with_pid(const struct program *asker, pid_t inner_pid); /* NULL if there is none */
 struct thread *thread_with_tid(const struct program *p, pid_t inner_tid);
 /* Reads /proc/TID/NAME as a string, which is empty on failure. */
 void proc_read(pid_t tid, const char *name, char *text, size_t text_size);

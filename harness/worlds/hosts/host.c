@@ -91,7 +91,7 @@ void host_close_nodes(struct host *h, const char *temporary) {
         host_close_container(h, (uint8_t)(n - h->node));
         if (n->filesystem) filesystem_free(n->filesystem);
         for (struct host_log *log = n->log; log < n->log + PROGRAMS_MAX; log++) host_close_log(log);
-        for (size_t i = 0; i < HOST_OPENED_FILES_MAX; i++) free(n->opened[i]);
+        for (size_t i = 0; i < HOST_OPENED_FILES_MAX; i++) free(n->opened[i].path);
     }
     const char *folder = h->user.world->discards_files ? NULL : h->user.config->output.folder;
     if (folder) programs_save(&h->programs, folder, temporary, h->user.target->folder);

@@ -51,15 +51,20 @@ struct host_program {
     const char *directory;                /* the working directory; NULL lets the host choose */
     int control;                          /* a descriptor that the program inherits as number 3, or -1 */
     const int *streams;                   /* its standard input, output and error; NULL: no input, and its log */
-    uint8_t program;    /* its number on the node. Number 0 runs alone; any other needs host_open_program_log first */
-    struct bytes input; /* only for host_files.spawn */
+    /* Its number on the node. Any other than 0 needs host_open_program_log first. In a pod, each number has its own
+     * container. On any other node, number 0 runs alone, and all share container 0. */
+    uint8_t program;
+    struct bytes input;                  /* only for host_files.spawn */
     const struct container_image *image; /* in which it runs; NULL: on the machine's files */
     struct container_options container;
     /* If not NULL, commands that run on the node get these variables and `directory`, as with `docker exec`. */
     const char *const *command_env;
 };
 
-struct host_container { /* the surroundings of a node's latest program; it never changes, so any thread may read it */
+struct host_container { /* the surroundings of a program; they never change, so any thread may read them */
+    struct confinement *confinement;
+    uint8_t number;
+    bool is_in_pod;
     const struct container_image *image; /* without one, the next two members are empty */
     struct confinement_view view;
     const char *const *image_env;       /* takes the place of the host's own variables */
@@ -180,14 +185,18 @@ struct host {
             struct sealed_log *sealed; /* NULL unless host_seal_log has replaced `fd` */
             off_t tail_bytes; /* if not 0, only so many last bytes are kept, and the file has a hole before them */
         } log[PROGRAMS_MAX];
-        struct filesystem *filesystem;       /* the node's disk; NULL if it is a plain folder */
-        uint64_t start_ns;                   /* when to start the node for the first time */
-        char *opened[HOST_OPENED_FILES_MAX]; /* see host_note_open_file; a ring of owned paths */
+        struct filesystem *filesystem; /* the node's disk; NULL if it is a plain folder */
+        uint64_t start_ns;             /* when to start the node for the first time */
+        struct opened_file {
+            char *path; /* owned */
+            uint8_t container;
+        } opened[HOST_OPENED_FILES_MAX]; /* see host_note_open_file; a ring */
         uint32_t opened_count;
-        const struct host_container *_Atomic container; /* NULL before its first start */
-        const struct container_image *layer_of;         /* the image below its writable layer, or NULL */
-        uint32_t layers;                                /* how many it has had */
-        struct arena memory;                            /* of all its containers */
+        const struct host_container *_Atomic containers[PROGRAMS_MAX]; /* of the latest start; NULL before the first */
+        const struct container_image *layer_of[PROGRAMS_MAX]; /* the image below each writable layer, or NULL */
+        uint32_t layers, sandboxes;                           /* how many it has had */
+        uint32_t pod_number;                                  /* of the pod whose sandbox exists, or 0 */
+        struct arena memory;                                  /* of all its containers */
     } node[NODES_MAX];
     /* The confinement of each node, and after them that of the target file's commands. */
     struct confinement *confinement[NODES_MAX + 1];
@@ -234,8 +243,11 @@ void host_show_folders(const struct host *h);
 /* The same for what a command names, in one confinement. `env` may be NULL. */
 void host_show_command(struct host *h, struct confinement *c, const char *const *argv, const char *const *env);
 
-/* containers.c. Call the first before each start of a node's program. */
-int host_use_container(struct host *h, uint8_t node, const struct host_program *p, struct error *e);
+/* containers.c. Call the first before each start of a node's program. On failure, it returns NULL and sets e. */
+const struct host_container *host_use_container(struct host *h, uint8_t node, const struct host_program *p,
+                                                struct error *e);
+/* Gives the later containers of a pod another host name. Call it while no program of the node runs. */
+int host_rename(struct host *h, uint8_t node, const char *name, struct error *e);
 int host_reboot(struct host *h, uint8_t node, bool keeps_layer, struct error *e);
 void host_sync_volumes(struct host *h); /* call it when the run begins */
 void host_close_container(struct host *h, uint8_t node);
@@ -264,7 +276,7 @@ void host_close_log(struct host_log *log);
 void host_inspect_open_files(struct host *h, uint8_t node);
 void host_inspect_node(struct host *h, uint8_t node);
 /* Notes a file that a node has opened for writing, so that host_inspect_node looks at it even if it is closed. */
-void host_note_open_file(struct host *h, uint8_t node, int fd);
+void host_note_open_file(struct host *h, uint8_t node, uint8_t container, int fd);
 
 /* machine.c */
 void machine_begin(struct machine *m, struct world *w);

@@ -29,10 +29,15 @@ static const char *const harmless_paths[] = {
 
 struct inspection {
     struct host *host;
-    uint8_t node;
+    uint8_t node, container;
     const char *path; /* the file that is being looked for in the node's memory */
     bool mapped;
 };
+
+/* Returns NULL if the node has no container with that number. */
+static const struct confinement *container_of(const struct inspection *s, uint8_t number) {
+    return confinement_container(s->host->confinement[s->node], number);
+}
 
 static bool is_below(const char *path, const char *folder) {
     return folder && strncmp(path, folder, strlen(folder)) == 0 && path[strlen(folder)] == '/';
@@ -48,7 +53,8 @@ static bool may_be_stray(const struct inspection *s, const char *path) {
     if (service && service->is_suite) return false; /* it is not under test */
     for (size_t i = 0; i < sizeof harmless_paths / sizeof *harmless_paths; i++)
         if (fnmatch(harmless_paths[i], path, 0) == 0) return false;
-    if (strstr(path, HOST_ASSERTIONS_SUFFIX "/") || confinement_is_mounted(h->confinement[s->node], path)) return false;
+    if (strstr(path, HOST_ASSERTIONS_SUFFIX "/") || confinement_is_mounted(container_of(s, s->container), path))
+        return false;
     return strcmp(path, h->node[s->node].log[0].path) != 0;
 }
 
@@ -67,15 +73,16 @@ static void inspect_file(struct inspection *s, const char *path, const struct st
     if (!S_ISREG(st->st_mode) || st->st_size == 0 || st->st_nlink == 0) return;
     s->path = path;
     s->mapped = false;
-    if (is_below(path, "/dev/shm")) confinement_each_process(h->confinement[s->node], find_mapping, s);
+    for (uint8_t i = 0; i < PROGRAMS_MAX && is_below(path, "/dev/shm"); i++)
+        if (container_of(s, i)) confinement_each_process(container_of(s, i), find_mapping, s);
     if (s->mapped) return;
     snprintf(h->stray_data, sizeof h->stray_data,
              "%s wrote %.300s outside its directory, where disk faults do not reach and syncs are not tested; make it "
              "keep its data in %s",
              node_name(s->node).text, path,
-             h->node[s->node].layer_of         ? "a volume"
-             : h->user.target->has_data_folder ? "node.folder"
-                                               : "its working directory");
+             h->node[s->node].layer_of[s->container] ? "a volume"
+             : h->user.target->has_data_folder       ? "node.folder"
+                                                     : "its working directory");
     for (char *at = h->stray_data; *at; at++)
         if ((unsigned char)*at < ' ' || *at == 0x7f) *at = '?';
     world_note_printf(h->user.world, NOTE_STRAY_DATA, "%s", h->stray_data);
@@ -125,38 +132,44 @@ static void inspect_folder(struct inspection *s, int folder, const char *path, i
     closedir(d);
 }
 
-void host_note_open_file(struct host *h, uint8_t node, int fd) {
+void host_note_open_file(struct host *h, uint8_t node, uint8_t container, int fd) {
     struct host_node *n = &h->node[node];
     char link[32], path[PATH_MAX];
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
     read_link_at(AT_FDCWD, link, path);
-    if (!may_be_stray(&(struct inspection){h, node}, path)) return;
-    char **slot = &n->opened[n->opened_count++ % HOST_OPENED_FILES_MAX];
-    free(*slot);
-    *slot = xstrdup(path);
+    if (!may_be_stray(&(struct inspection){h, node, container}, path)) return;
+    struct opened_file *slot = &n->opened[n->opened_count++ % HOST_OPENED_FILES_MAX];
+    free(slot->path);
+    *slot = (struct opened_file){xstrdup(path), container};
 }
 
 static void inspect_noted_files(struct inspection *s) {
-    char *const *opened = s->host->node[s->node].opened;
+    const struct opened_file *opened = s->host->node[s->node].opened;
     struct stat st;
-    int root = confinement_open_folder(s->host->confinement[s->node], "/.");
+    int root = confinement_open_folder(container_of(s, s->container), "/.");
     if (root < 0) return;
-    for (size_t i = 0; i < HOST_OPENED_FILES_MAX && opened[i] && !s->host->stray_data[0]; i++)
-        if (fstatat(root, opened[i] + 1, &st, AT_SYMLINK_NOFOLLOW) == 0) inspect_file(s, opened[i], &st);
+    for (size_t i = 0; i < HOST_OPENED_FILES_MAX && opened[i].path && !s->host->stray_data[0]; i++)
+        if (opened[i].container == s->container && fstatat(root, opened[i].path + 1, &st, AT_SYMLINK_NOFOLLOW) == 0)
+            inspect_file(s, opened[i].path, &st);
     close(root);
 }
 
 void host_inspect_open_files(struct host *h, uint8_t node) {
     if (!h->confinement[node] || !h->user.target->third_party || h->stray_data[0]) return;
-    confinement_each_process(h->confinement[node], inspect_descriptors, &(struct inspection){h, node});
+    for (struct inspection s = {h, node}; s.container < PROGRAMS_MAX; s.container++)
+        if (container_of(&s, s.container))
+            confinement_each_process(container_of(&s, s.container), inspect_descriptors, &s);
 }
 
 void host_inspect_node(struct host *h, uint8_t node) {
-    struct inspection s = {h, node};
     if (!h->confinement[node] || !h->user.target->third_party) return;
     host_inspect_open_files(h, node);
-    inspect_noted_files(&s);
-    if (!confinement_is_mounted(h->confinement[node], "/tmp"))
-        inspect_folder(&s, confinement_open_folder(h->confinement[node], "/tmp"), "/tmp", 0);
-    inspect_folder(&s, confinement_open_folder(h->confinement[node], "/dev/shm"), "/dev/shm", 0);
+    for (struct inspection s = {h, node}; s.container < PROGRAMS_MAX; s.container++) {
+        const struct confinement *c = container_of(&s, s.container);
+        if (!c) continue;
+        inspect_noted_files(&s);
+        if (!confinement_is_mounted(c, "/tmp")) inspect_folder(&s, confinement_open_folder(c, "/tmp"), "/tmp", 0);
+        if (!confinement_is_mounted(c, "/dev/shm"))
+            inspect_folder(&s, confinement_open_folder(c, "/dev/shm"), "/dev/shm", 0);
+    }
 }

@@ -21,6 +21,10 @@ char *arena_take(struct arena *memory, char *text) {
     return copy;
 }
 
+char *sandbox_path(const struct host *h, uint8_t node, const char *part) {
+    return xformat("%s.sandbox%s", h->layout.nodes[node].folder, part);
+}
+
 static int order_entries(const FTSENT **a, const FTSENT **b) {
     return strcmp((*a)->fts_name, (*b)->fts_name);
 }
@@ -104,6 +108,31 @@ static int place_on_disk(const struct host *h, uint8_t node, const struct contai
     return content ? copy_tree(content, copy, e) : 0;
 }
 
+/* Appends the subpath to *source, and creates it. harrow itself reaches the volume at `path`. */
+static int enter_subpath(const struct container_mount *m, const char *path, struct arena *memory, const char **source,
+                         struct error *e) {
+    for (const char *part = m->subpath; part && *(part += strspn(part, "/")); part += strcspn(part, "/")) {
+        struct stat st;
+        *source = arena_take(memory, xformat("%s/%.*s", *source, (int)strcspn(part, "/"), part));
+        path = arena_take(memory, xformat("%s/%.*s", path, (int)strcspn(part, "/"), part));
+        if (lstat(path, &st) && (mkdir(path, 0755) || lstat(path, &st)))
+            return error_set(e, "cannot create the subpath %s for %s: %s", m->subpath, m->target, strerror(errno));
+        if (S_ISLNK(st.st_mode)) /* it could lead out of the volume */
+            return error_set(e, "cannot mount the subpath %s at %s, because it has a symbolic link", m->subpath,
+                             m->target);
+    }
+    return 0;
+}
+
+/* A tmpfs with a name belongs to the pod. */
+static int place_in_sandbox(const struct host *h, uint8_t node, const struct container_mount *m, struct arena *memory,
+                            const char **source, struct error *e) {
+    *source = arena_take(memory, sandbox_path(h, node, arena_take(memory, xformat("/volume-%s", m->source))));
+    if (access(*source, F_OK) && (mkdir(*source, 0700) || chmod(*source, 01777)))
+        return error_set(e, "cannot create %s: %s", *source, strerror(errno));
+    return enter_subpath(m, *source, memory, source, e);
+}
+
 /* A pod's volume starts empty. Each pod has its own copy of an ephemeral one. Those of deleted pods stay on the disk,
  * since harrow's file system may have unsynced changes to them. */
 static int place_pod_volume(const struct host *h, uint8_t node, struct container_mount m, uint32_t pod_number,
@@ -111,19 +140,8 @@ static int place_pod_volume(const struct host *h, uint8_t node, struct container
     if (m.ephemeral || !m.source)
         m.source = arena_take(memory, xformat("%s@%u", m.source ? m.source : m.target, pod_number));
     if (place_on_disk(h, node, &m, NULL, memory, source, e)) return -1;
-
-    for (const char *part = m.subpath; part && *(part += strspn(part, "/")); part += strcspn(part, "/")) {
-        struct stat st;
-        *source = arena_take(memory, xformat("%s/%.*s", *source, (int)strcspn(part, "/"), part));
-        char *path =
-            arena_take(memory, xformat("%s%s", disk_of(h, node), *source + strlen(h->layout.nodes[node].folder)));
-        if (lstat(path, &st) && (mkdir(path, 0755) || lstat(path, &st)))
-            return error_set(e, "cannot create the subpath %s for %s: %s", m.subpath, m.target, strerror(errno));
-        if (S_ISLNK(st.st_mode)) /* it could lead out of the volume */
-            return error_set(e, "cannot mount the subpath %s at %s, because it has a symbolic link", m.subpath,
-                             m.target);
-    }
-    return 0;
+    char *path = arena_take(memory, xformat("%s%s", disk_of(h, node), *source + strlen(h->layout.nodes[node].folder)));
+    return enter_subpath(&m, path, memory, source, e);
 }
 
 static int find_bound(const struct container_mount *m, struct arena *memory, char **out, struct error *e) {
@@ -211,8 +229,8 @@ static int add_mount(struct host *h, uint8_t node, const struct host_program *p,
 
     struct confinement_mount *out = &view->mounts[view->mounts_count++];
     *out = (struct confinement_mount){.target = m.target, .read_only = m.read_only};
-    if (m.type == MOUNT_TMPFS) return 0;
     uint32_t pod = p->container.pod_number; /* its containers have different mounts */
+    if (m.type == MOUNT_TMPFS) return pod && m.source ? place_in_sandbox(h, node, &m, memory, &out->source, e) : 0;
     if (m.type == MOUNT_TEXT)
         return write_text(h, node, &m, pod ? hash_bytes(bytes_str(m.content), m.mode) : view->mounts_count, memory, out,
                           e);

@@ -157,6 +157,7 @@ struct process_options {
     struct third_party_text *env;
     size_t env_count;
     uint8_t node;
+    uint32_t program;
 };
 
 static void read_node(const struct schema_reader *r, void *node) {
@@ -174,6 +175,7 @@ static const struct schema_field option_fields[] = {
     {"stdin", SCHEMA_TEXT, SCHEMA_AT(struct process_options, input)},
     {"env", SCHEMA_MAP, SCHEMA_COUNTED_ITEMS(struct process_options, env), .item = &text_item},
     {"node", SCHEMA_ANY, SCHEMA_AT(struct process_options, node), .read = read_node},
+    {"program", SCHEMA_INTEGER, SCHEMA_AT(struct process_options, program), .high = THIRD_PARTY_PROGRAMS_MAX},
     {NULL},
 };
 
@@ -193,6 +195,8 @@ static const struct schema_field option_fields[] = {
  *| @option env Texts -- additional environment variables
  *| @option node Node|integer -- runs the program on this node, in its data directory. The call fails if the node is
  *|   down, and the program ends when the node does
+ *| @option program integer = 0 -- if that node is a pod: the number of the container in which the program runs, and
+ *|   with which it ends. The first container has the number 0
  *| @example ready = function(cluster, node) return process.run({ "pg_isready" }, { node = node }) == 0 end */
 static int process_run(lua_State *L) {
     luaL_checktype(L, 1, LUA_TTABLE);
@@ -201,8 +205,11 @@ static int process_run(lua_State *L) {
     struct process_options o = {.node = NODE_NONE};
     struct schema_reader reader = argument_reader(L, "options");
     uint64_t deadline_ns = options_take(L, 2, option_fields, &o);
+    if (o.program && (o.node == NODE_NONE || !third_party_pod(state_of(L)->target, o.node)))
+        schema_fail(&reader, "program", "program needs the option node, with a node that is a pod");
     const char *const *env = join_variables(&reader, o.env, o.env_count);
-    struct child_process *r = push_child(L, (struct third_party_tool){.env = env, .node = o.node});
+    struct child_process *r =
+        push_child(L, (struct third_party_tool){.env = env, .node = o.node, .program = (uint8_t)o.program});
     if (!r) return 3;
     int status = 0;
     const char *failure_code = exchange_io(r, o.input, deadline_ns, &status);

@@ -87,7 +87,8 @@ static const struct schema_field program_item = {.type = SCHEMA_TABLE, .fields =
  *| @option type "volume"|"bind"|"tmpfs"|"text" = required -- the type of the mount
  *| @option target string = required -- the absolute path at which the node sees it
  *| @option source string -- for a bind mount, a file or directory, relative to the target file. For a volume, an
- *|   optional name
+ *|   optional name. In a pod, a tmpfs can have a name, too: its containers then share it until the pod is deleted or
+ *|   loses power
  *| @option read_only boolean = false -- prevents the node from writing to it
  *| @option from string -- for a named volume: a one-shot service in `after`. The volume begins as a copy of that
  *|   service's volume with the same name
@@ -95,8 +96,8 @@ static const struct schema_field program_item = {.type = SCHEMA_TABLE, .fields =
  *| @option mode integer = 0644 in octal -- the permissions of that file
  *| @option ephemeral boolean = false -- for a volume of [a pod](kubernetes.md#pods): it is lost when the pod is
  *|   deleted, like an `emptyDir`
- *| @option subpath string -- for a volume of a pod: the file or directory in it that is mounted. A missing directory is
- *|   created */
+ *| @option subpath string -- for a volume or a named tmpfs of a pod: the file or directory in it that is mounted. A
+ *|   missing directory is created */
 static const char *const mount_types[] = {
     [MOUNT_VOLUME] = "volume", [MOUNT_BIND] = "bind", [MOUNT_TMPFS] = "tmpfs", [MOUNT_TEXT] = "text", NULL};
 static const struct schema_field mount_fields[] = {
@@ -341,14 +342,14 @@ static void check_volume_origin(const struct schema_reader *r, const struct cont
 }
 
 static void check_pod_volume(const struct schema_reader *r, const struct container_mount *m, bool is_pod) {
-    if (!is_pod || m->type != MOUNT_VOLUME || m->from)
+    if (!is_pod || m->from || !(m->type == MOUNT_VOLUME || (m->type == MOUNT_TMPFS && m->source)))
         schema_fail(r, "mounts", "mounts: at %s, ephemeral and subpath need a volume of a pod, without `from`",
                     m->target);
     if (m->subpath && fnmatch("@(/*|?(*/)..?(/*))", m->subpath, FNM_EXTMATCH) == 0)
         schema_fail(r, "mounts", "mounts: the subpath '%s' must be a relative path without '..'", m->subpath);
 }
 
-static void check_mount(const struct schema_reader *r, struct container_mount *m) {
+static void check_mount(const struct schema_reader *r, struct container_mount *m, bool is_pod) {
     const char *given = m->target;
     m->target = keep_text(r, path_normalize(given));
     if (*given != '/' || fnmatch("/@(|dev|proc|proc/*|run/harrow|run/harrow/*)", m->target, FNM_EXTMATCH) == 0)
@@ -357,9 +358,10 @@ static void check_mount(const struct schema_reader *r, struct container_mount *m
                     given);
     if (m->type == MOUNT_BIND && !m->source)
         schema_fail(r, "mounts", "mounts: the bind mount at %s needs a source", given);
-    if (m->type == MOUNT_TMPFS && m->source)
+    if (m->type == MOUNT_TMPFS && m->source && !is_pod)
         schema_fail(r, "mounts", "mounts: the tmpfs at %s cannot have a source", given);
-    if (m->type == MOUNT_VOLUME && m->source && fnmatch("[[:alnum:]_]*([[:alnum:]_.-])", m->source, FNM_EXTMATCH) != 0)
+    if ((m->type == MOUNT_VOLUME || m->type == MOUNT_TMPFS) && m->source &&
+        fnmatch("[[:alnum:]_]*([[:alnum:]_.-])", m->source, FNM_EXTMATCH) != 0)
         schema_fail(r, "mounts", "mounts: '%s' is not the name of a volume; for a path, write type = \"bind\"",
                     m->source);
     if ((m->type == MOUNT_TEXT) != (m->content != NULL))
@@ -374,7 +376,7 @@ static void check_mounts(const struct schema_reader *r, const struct result *fro
     if (from->mounts_count && !state_of(r->L)->cluster->image)
         schema_fail(r, "mounts", "mounts need an image; without one, keep the data in node.folder");
     for (size_t i = 0; i < from->mounts_count; i++) {
-        check_mount(r, &from->mounts[i]);
+        check_mount(r, &from->mounts[i], is_pod);
         if (from->mounts[i].ephemeral || from->mounts[i].subpath) check_pod_volume(r, &from->mounts[i], is_pod);
         for (size_t other = 0; other < i; other++)
             if (strcmp(from->mounts[other].target, from->mounts[i].target) == 0)

@@ -258,7 +258,9 @@ static int local_spawn(struct host *h, uint8_t node, const struct host_program *
     struct local *l = local_of(h);
     struct host_log *log = &h->node[node].log[p->program];
     int output = h->user.target->third_party ? host_log_pipe(log, e) : log->fd, streams[3];
-    if (output < 0 || (h->confinement[node] && host_use_container(h, node, p, e))) return -1;
+    const struct host_container *c = NULL;
+    if (output < 0 || (h->confinement[node] && !(c = host_use_container(h, node, p, e)))) return -1;
+    bool is_alone = p->program == 0 || (c && c->is_in_pod);
     for (int i = 0; p->streams && i < 3; i++) streams[i] = p->streams[i] == log->fd ? output : p->streams[i];
     struct process_options o = {.argv = p->argv,
                                 .env = p->env,
@@ -267,10 +269,10 @@ static int local_spawn(struct host *h, uint8_t node, const struct host_program *
                                 .streams = p->streams ? streams : NULL,
                                 .network = h->net_switch ? l->network.endpoint[node] : -1,
                                 .pass = p->control,
-                                .confinement = h->confinement[node],
-                                .is_main = p->program == 0,
+                                .confinement = c ? c->confinement : NULL,
+                                .is_main = is_alone,
                                 .stdin_open = p->container.stdin_open,
-                                .shares = p->program > 0,
+                                .shares = !is_alone,
                                 .patch_clock = l->has_clock,
                                 .watch_syncs = l->has_syncs,
                                 .filesystem = h->node[node].filesystem,
@@ -278,7 +280,7 @@ static int local_spawn(struct host *h, uint8_t node, const struct host_program *
                                 .ctx = &h->programs};
     struct local_program *started = &l->node[node].program[p->program];
     name_server_close_tcp(&l->name_servers[node]);
-    started->process = complete_options(l, h->node[node].container, &o, e) ? NULL : process_start(&o, e);
+    started->process = complete_options(l, c, &o, e) ? NULL : process_start(&o, e);
     free_options(&o);
     if (!started->process) return -1;
     started->exit_watch = xcalloc(1, sizeof *started->exit_watch);
@@ -433,8 +435,8 @@ static int local_spawn_command(void *local, const struct third_party_tool *tool,
     struct local *l = local;
     struct host *h = &l->host;
     bool on_node = tool->node != NODE_NONE;
-    const struct host_container *c = on_node ? h->node[tool->node].container : NULL;
-    if (on_node && (!c || confinement_is_empty(h->confinement[tool->node]))) return error_set(e, TOOL_NODE_IS_DOWN);
+    const struct host_container *c = on_node ? h->node[tool->node].containers[tool->program] : NULL;
+    if (on_node && (!c || confinement_is_empty(c->confinement))) return error_set(e, TOOL_NODE_IS_DOWN);
     const char **env = c ? environment_join(c->env, tool->env) : NULL;
     struct process_options o = {.argv = tool->argv,
                                 .env = c ? env : tool->env,
@@ -442,7 +444,7 @@ static int local_spawn_command(void *local, const struct third_party_tool *tool,
                                 .streams = tool->streams,
                                 .network = on_node ? l->network.endpoint[tool->node] : -1,
                                 .pass = -1,
-                                .confinement = h->confinement[on_node ? tool->node : l->nodes]};
+                                .confinement = c ? c->confinement : h->confinement[l->nodes]};
     if (tool->directory) o.directory = tool->directory;
     pid_t pid = complete_options(l, c, &o, e) ? -1 : process_spawn(&o, e);
     if (pid > 0) programs_add_name(&h->programs, tool->argv[0]);

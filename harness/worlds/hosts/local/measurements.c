@@ -75,14 +75,14 @@ void counters_record_links(struct host *h) {
 
 struct measurement {
     const struct local *local;
-    uint8_t node;
-    struct map64 totals; /* by node and thread */
+    uint8_t node, program; /* the containers of a pod have the same thread ids */
+    struct map64 totals;   /* by node, program and thread */
     struct starvation worst;
 };
 
 static void measure_thread(void *ctx, int folder, pid_t id) {
     struct measurement *m = ctx;
-    uint64_t key = (uint64_t)m->node << 32 | (uint64_t)id, total_ns;
+    uint64_t key = (uint64_t)m->node << 40 | (uint64_t)m->program << 32 | (uint64_t)id, total_ns;
     char line[96];
     read_file_at(folder, "schedstat", line, sizeof line);
     if (sscanf(line, "%*u %lu", &total_ns) != 1) return; /* the thread has ended, or Linux does not count this */
@@ -98,8 +98,10 @@ static void measure_thread(void *ctx, int folder, pid_t id) {
 struct starvation starvation_measure(struct local *l) {
     struct measurement m = {.local = l, .worst.node = NODE_NONE};
     for (; m.node < l->nodes; m.node++)
-        for (struct local_program *p = NULL; (p = next_program(&l->node[m.node], p));)
+        for (struct local_program *p = NULL; (p = next_program(&l->node[m.node], p));) {
+            m.program = (uint8_t)(p - l->node[m.node].program);
             process_each_thread(p->process, measure_thread, &m);
+        }
     map64_free(&l->waited_ns);
     l->waited_ns = m.totals;
     return m.worst;

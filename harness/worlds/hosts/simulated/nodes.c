@@ -231,11 +231,10 @@ static int save_target_for_replay(struct simulated *s, struct error *e) {
     return failed;
 }
 
-/* Finds the program, and gives it its whole environment. */
-static int complete_program(struct host *h, uint8_t confinement, const struct host_container *c,
-                            struct kernel_program *p, struct error *e) {
+/* Finds the program, and gives it its whole environment. Without a container, it runs beside the clients. */
+static int complete_program(struct host *h, const struct host_container *c, struct kernel_program *p, struct error *e) {
     const struct container_image *image = c ? c->image : NULL;
-    host_show_command(h, h->confinement[confinement], p->argv, p->environment);
+    host_show_command(h, c ? c->confinement : h->confinement[h->layout.size], p->argv, p->environment);
     p->environment = environment_join(image ? c->image_env : standard_environment, p->environment);
     p->path = image ? image_find_program(image, p->argv[0], p->environment, e) : path_find(p->argv[0], e);
     return p->path ? 0 : -1;
@@ -248,7 +247,8 @@ static void free_program(struct kernel_program *p) {
 
 int simulated_spawn(struct host *h, uint8_t node, const struct host_program *p, struct error *e) {
     struct simulated *s = simulated_of(h);
-    if (host_use_container(h, node, p, e)) return -1;
+    const struct host_container *c = host_use_container(h, node, p, e);
+    if (!c) return -1;
     struct kernel_program program = {.argv = p->argv,
                                      .environment = p->env,
                                      .directory = p->directory ? p->directory : h->layout.nodes[node].folder,
@@ -256,10 +256,11 @@ int simulated_spawn(struct host *h, uint8_t node, const struct host_program *p, 
                                      .output = h->node[node].log[p->program].fd,
                                      .streams = p->streams,
                                      .control = p->control >= 0 ? &p->control : NULL,
-                                     .is_main = p->program == 0,
+                                     .is_main = p->program == c->number,
                                      .stdin_open = p->container.stdin_open,
-                                     .number = p->program};
-    int failed = complete_program(h, node, h->node[node].container, &program, e) || save_target_for_replay(s, e) ||
+                                     .number = p->program,
+                                     .container = c->number};
+    int failed = complete_program(h, c, &program, e) || save_target_for_replay(s, e) ||
                  kernel_start(s->kernel, node, &program, e);
     free_program(&program);
     return failed ? -1 : 0;
@@ -270,15 +271,19 @@ int simulated_run_command(void *simulated, const struct third_party_tool *tool, 
     struct host *h = &s->host;
     uint8_t node = tool->node;
     bool on_node = node != NODE_NONE;
-    if (on_node && !kernel_is_running(s->kernel, node)) return error_set(e, TOOL_NODE_IS_DOWN);
-    const struct host_container *c = on_node ? h->node[node].container : NULL;
+    const struct host_container *c = on_node ? h->node[node].containers[tool->program] : NULL;
+    bool runs =
+        c && (c->is_in_pod ? kernel_runs_program(s->kernel, node, c->number) : kernel_is_running(s->kernel, node));
+    if (on_node && !runs) return error_set(e, TOOL_NODE_IS_DOWN);
     const char **env = c ? environment_join(c->env, tool->env) : NULL;
     struct kernel_program p = {.argv = tool->argv,
                                .environment = c ? env : tool->env,
                                .directory = c ? c->directory : SIMULATED_FOLDER,
-                               .streams = tool->streams};
+                               .streams = tool->streams,
+                               .number = tool->program,
+                               .container = tool->program};
     if (tool->directory) p.directory = tool->directory;
-    int program = complete_program(h, on_node ? node : (uint8_t)s->nodes, c, &p, e)
+    int program = complete_program(h, c, &p, e)
                       ? -1
                       : kernel_start_tool(s->kernel, on_node ? node : stacks_endpoint(s->stacks), &p, status, e);
     free_program(&p);

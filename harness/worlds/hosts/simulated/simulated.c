@@ -74,9 +74,9 @@ static void record_program(void *ctx, pid_t pid) {
     programs_add(&((struct simulated *)ctx)->host.programs, pid);
 }
 
-static void on_open(void *ctx, uint8_t node, int fd) {
+static void on_open(void *ctx, uint8_t node, uint8_t container, int fd) {
     struct simulated *s = ctx;
-    if (node < s->nodes) host_note_open_file(&s->host, node, fd);
+    if (node < s->nodes) host_note_open_file(&s->host, node, container, fd);
     if (s->host.reads_below) programs_add_file(&s->written, fd, s->host.reads_below);
 }
 

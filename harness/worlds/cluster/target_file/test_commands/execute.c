@@ -29,7 +29,7 @@ static const char *value_in(const char *const *env, const char *name_and_sign, c
 static const char *pytest_options(struct cluster *c, const struct test_slot *slot) {
     static const char name[] = "PYTEST_ADDOPTS=";
     const struct host_container *container =
-        slot->execution.node == NODE_NONE ? NULL : c->host->node[slot->execution.node].container;
+        slot->execution.node == NODE_NONE ? NULL : c->host->node[slot->execution.node].containers[0];
     const char *given = container ? value_in(container->env, name, value_in(container->image_env, name, "")) : "";
     return tests_text(c, "%s--junitxml=$ANTITHESIS_OUTPUT_DIR/pytest.xml %s%s", name,
                       slot->command->directory ? "-o cache_dir=/tmp/.pytest_cache " : "",

@@ -137,7 +137,7 @@ static void read_own_reports(struct reading *r, const char *pattern) {
     const struct host *h = r->c->host;
     uint8_t node = r->slot->execution.node;
     const char *directory = r->slot->command->directory;
-    if (!directory) directory = node == NODE_NONE ? "/tmp" : h->node[node].container->directory;
+    if (!directory) directory = node == NODE_NONE ? "/tmp" : h->node[node].containers[0]->directory;
     uint64_t delay_ns = node != NODE_NONE && h->real_time ? faults_on_node(&r->c->faults, node).disk.io_delay_ns : 0;
     if (delay_ns >= NS_PER_S || (delay_ns && !r->c->world.activity.tests.has_allowed)) {
         give_up_on(r, pattern, "a fault slows down its disk; let the command write it to $ANTITHESIS_OUTPUT_DIR");
