@@ -116,6 +116,8 @@ static int validate_spec(const struct faults *all, const struct fault_spec *spec
         return error_set(e, "wipe cannot be combined with program, grace or forever in one fault");
     if (spec->kill.deletes && spec->program[0])
         return error_set(e, "delete and program cannot be combined in one fault");
+    if (spec->kill.idles && (spec->kill.deletes || spec->program[0]))
+        return error_set(e, "idle cannot be combined with delete or program in one fault");
     if (spec->crash.flip && spec->crash.truncate_bytes)
         return error_set(e, "flip and truncate cannot be combined in one fault");
     if (spec->file[0] && !disk_crash_damages(&spec->crash)) return error_set(e, "file needs flip or truncate");

@@ -378,7 +378,8 @@ local function on_program(kind, name, who, options, strengths)
   if options.program ~= nil and (type(options.program) ~= "string" or options.program == "") then
     core.fail(name .. ": program must be the name of a program, as in { program = \"sentinel\" }")
   end
-  local switches = { program = options.program, drop_names = options.drop_names, delete = options.delete }
+  local switches = { program = options.program, drop_names = options.drop_names, delete = options.delete,
+    idle = options.idle }
   local fault = on_nodes(kind, name, who, strengths or {}, nil, switches)
   return options.drop_names and core.declare(fault, nil, switches) or fault
 end
@@ -391,7 +392,7 @@ end
 
 local function start_on_program(cluster, kind, name, who, options)
   local strengths = args.copy(options or {})
-  strengths.program, strengths.drop_names, strengths.delete = nil, nil, nil
+  strengths.program, strengths.drop_names, strengths.delete, strengths.idle = nil, nil, nil, nil
   return on_program(kind, name, who, options or {}, strengths).start(cluster)
 end
 

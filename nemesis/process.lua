@@ -9,7 +9,7 @@ local process = {}
 local on_nodes, on_program = lib.on_nodes, lib.on_program
 
 --| @type ProgramOptions [faults/process-faults]
---| The option of process faults for nodes that run several programs.
+--| The option of process faults for nodes that run several programs, and for pods with several containers.
 --| @option program string = all programs -- affect only the program with this name on each node
 
 --| @type NameOptions
@@ -18,9 +18,12 @@ local on_nodes, on_program = lib.on_nodes, lib.on_program
 --|   other node gets NXDOMAIN
 
 --| @type PodOptions
---| The option of faults that stop [pods](kubernetes.md#pods).
---| @option delete boolean = false -- delete the pod, so that a new one takes its place. Without this, only its
---|   container restarts. The option changes nothing for other nodes
+--| The options of faults that stop [pods](kubernetes.md#pods). They change nothing for other nodes.
+--| @option delete boolean = false -- delete the pod, so that its controller replaces it. Without this, only its
+--|   containers restart. With a `grace` below a second, this is a forced deletion: the pod leaves its Services at once,
+--|   `pre_stop` gets 1 s, and the stop signal 2 s
+--| @option idle boolean = false -- the containers get an image that does nothing, as in Chaos Mesh's `pod-failure`. The
+--|   pod then stays in its Services, unless a container has its own command, or a startup or readiness probe
 
 --| @function process.kill(who?, options?) -> Fault
 --| Crashes nodes with SIGKILL, and restarts them when the fault ends. Unsynced writes survive, because the machine
@@ -31,7 +34,7 @@ local on_nodes, on_program = lib.on_nodes, lib.on_program
 --| @options PodOptions
 --| @example process.kill("leader")
 function process.kill(who, options)
-  local defaults = { program = args.none, drop_names = args.none, delete = args.none }
+  local defaults = { program = args.none, drop_names = args.none, delete = args.none, idle = args.none }
   return on_program("kill", "kill", who, args.options_of("process.kill", options, defaults))
 end
 
@@ -80,7 +83,8 @@ end
 --| @options PodOptions
 --| @example process.terminate("leader", { grace = 2 })
 function process.terminate(who, options)
-  local defaults = { grace = args.none, program = args.none, drop_names = args.none, delete = args.none }
+  local defaults = { grace = args.none, program = args.none, drop_names = args.none, delete = args.none,
+    idle = args.none }
   return lib.terminate(who, args.options_of("process.terminate", options, defaults))
 end
 

@@ -354,6 +354,7 @@ end
 --| @option up boolean = present -- whether the node is running
 --| @option paused boolean = present -- whether the node is paused
 --| @option stopping boolean -- true while the node shuts down, from its stop signal to its exit
+--| @option backs_off boolean -- true while Kubernetes would not yet restart a container that a fault has stopped
 --| @option dead boolean = present -- whether the node was destroyed
 --| @option twin integer -- the slot of the node's twin, once it has had one
 --| @option byzantine boolean -- true once the node has lied or had a twin

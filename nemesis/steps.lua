@@ -27,8 +27,8 @@ local sample_fields = { who = "any", count = "number", percent = "number", round
 --| @option on NodeSample = all nodes -- chooses `nodes`
 --| @option peers NodeSample = all nodes -- chooses `peers`. A single node is not its own peer if there is another
 --| @option lasts seconds = no limit -- how long the fault lasts
---| @option after_exit seconds -- for `process.terminate`, in place of `lasts`. Each node restarts this long after it
---|   has exited, and the step does not wait for that
+--| @option after_exit seconds -- for faults that stop nodes, in place of `lasts`. Each node restarts this long after it
+--|   has exited, and a pod's container after its back-off. The step does not wait for that
 --| @option rest Range<seconds> = 0 -- the wait after the fault, or after the steps
 --| @option await_ready seconds -- after the rest, wait until the nodes and their services are ready. If that takes
 --|   longer than this, the step ends with a note
@@ -112,7 +112,7 @@ local function shut_down(step, nodes, peers)
     step.shutdowns = step.shutdowns + 1
     spawn(function(cluster)
       local handle = cluster:start(step.fault({ node }, peers))
-      while core.status(node).stopping do sleep(POLL) end
+      while core.status(node).stopping or core.status(node).backs_off do sleep(POLL) end
       sleep(step.after_exit)
       cluster:stop(handle)
       step.shutdowns = step.shutdowns - 1

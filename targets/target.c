@@ -508,7 +508,7 @@ int target_image(const struct target *t, const struct container_image **out, str
 
 int targets_load_images(struct error *e) {
     for (const struct target *t = loaded; t; t = t->next)
-        if (third_party_has_pods(t->file) && third_party_load_init_images(t->file, t->spec, e)) return -1;
+        if (third_party_has_pods(t->file) && third_party_load_pod_images(t->file, t->spec, e)) return -1;
     for (const struct target *t = loaded; t; t = t->next)
         for (uint32_t node = 0; node < MEMBERS_MAX; node++)
             if (target_image(target_of_node(t, node), &(const struct container_image *){NULL}, e)) return -1;

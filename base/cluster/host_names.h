@@ -27,7 +27,10 @@ struct address_table {
     uint8_t listed[NODES_MAX];            /* to which its names lead */
     uint32_t assigned;                    /* counts the turns of the addresses for moves */
     _Atomic uint32_t running;             /* mask of the nodes */
-    _Atomic uint32_t ready;               /* the part of them that gets traffic; only kept if there are routes */
+    /* These masks are only kept if there are routes. */
+    _Atomic uint32_t present;  /* the nodes that run, and the pods that have an address */
+    _Atomic uint32_t ready;    /* the part of them that gets traffic */
+    _Atomic uint32_t draining; /* the pods that are terminating, but still pass their readiness probes */
 };
 
 struct host_names {

@@ -19,7 +19,7 @@ struct route_port {
 struct service_route {
     const char *name, *namespace_name;
     uint32_t address; /* an s_addr; 0 for a headless route */
-    bool not_ready;   /* it also leads to nodes that run, but are not ready */
+    bool not_ready;   /* it also leads to nodes that are not ready */
     uint32_t nodes;   /* mask of those that it selects */
     struct route_port *ports;
     size_t ports_count;

@@ -218,6 +218,10 @@ struct script *script_load_with(const char *name, struct bytes text, const struc
 /* Runs the script's text and pushes its first result. If the text returns nothing, pushes nil and returns false. */
 bool script_run_file(lua_State *L);
 
+struct pod_options;
+/* Sets `pod`, `is_bare` and `containers` in the table on top, which describes a service. */
+void script_describe_pod(lua_State *L, const struct pod_options *pod);
+
 void modules_push(lua_State *L, const char *file); /* pushes the table of a module, and loads it on first use */
 void modules_push_field(lua_State *L, const char *file, const char *field); /* pushes only this field of the table */
 /* Checks and compiles the text of a scenario, and pushes its function. */

@@ -132,6 +132,7 @@ struct node_status {
     const char *kind; /* NULL if the nodes of the target are all alike */
     bool up, paused;
     bool stopping;   /* it has got its stop signal, and has not exited yet */
+    bool backs_off;  /* of a pod: the kubelet would not yet restart a container that a fault has stopped */
     bool completed;  /* it was a job, and has ended for good; it counts as up */
     bool recovering; /* as in struct probe */
     bool opaque;     /* a third-party node: harrow knows only what `seen` says, and no hash of its state */

@@ -8,37 +8,65 @@ local values = core.module "targets/kubernetes/values"
 local volumes = core.module "targets/kubernetes/volumes"
 local containers = {}
 
+local SIDECARS_MAX, NAME_MAX = 8, 31 -- as for the programs of any node
+
 local function append(list, more) return table.move(more or {}, 1, #(more or {}), #list + 1, list) end
 local function unless_empty(value) return value ~= "" and (type(value) ~= "table" or value[1]) and value or nil end
 
--- Sets workload.containers to the init containers and then the main one, without those that the user leaves out.
+local function how_to_leave_out(workload, container)
+  return ("to leave one out, write `x-harrow: { services: { %s: { without: [%s] } } }` in %s")
+    :format(workload.name, container.name, objects.settings_path)
+end
+
+local function add(workload, container, is_init)
+  if not container then return end
+  if container.restartPolicy and not is_init then
+    values.refuse(container, "restartPolicy", "harrow supports this only in an init container")
+  end
+  table.insert(workload.containers, container)
+  if is_init and not container.restartPolicy then
+    table.insert(workload.init, container)
+  elseif is_init or workload.main then
+    container.after_init = is_init and #workload.init or nil
+    table.insert(workload.sidecars, container)
+    if workload.own.suite and not is_init then
+      values.refuse(container, nil, "a suite has one command; %s", how_to_leave_out(workload, container))
+    end
+  else
+    workload.main = container
+  end
+end
+
+-- Returns the name of the container's program. Experiments shorten it in the same way.
+function containers.program_name(container) return (container.name:sub(1, NAME_MAX):gsub("[^%w_]", "-")) end
+
+-- Sets these fields of the workload, without the containers that the user leaves out: `containers` has all, `init` the
+-- init containers that must complete, `main` the first of the others, and `sidecars` the rest.
 function containers.read(workload)
-  local without, list = {}, {}
+  local without = {}
   for _, name in ipairs(workload.own.without or {}) do without[name] = "unknown" end
-  local function add_all(given)
-    local count = 0
-    for _, field in ipairs(given or {}) do
+  workload.containers, workload.init, workload.sidecars, workload.own.without = {}, {}, {}, nil
+
+  for _, key in ipairs { "initContainers", "containers" } do
+    for _, field in ipairs(workload.pod[key] or {}) do
       local name = values.text_at(field, "name") or ""
       if without[name] then
         without[name] = "found"
         findings.note("harrow leaves out the container %s of %s", name, workload.name)
       else
-        count, list[#list + 1] = count + 1, values.read(fields.container, field)
-        if count == 2 and given == workload.pod.containers then
-          values.refuse_field(field, "a pod can have only one container; to leave one out, write `x-harrow: { "
-            .. "services: { %s: { without: [%s] } } }` in %s", workload.name, name, objects.settings_path)
-        end
+        add(workload, values.read(fields.container, field), key == "initContainers")
       end
     end
-    return count
   end
 
-  add_all(workload.pod.initContainers)
-  if add_all(workload.pod.containers) == 0 then values.refuse(workload.pod, "containers", "none is left to run") end
+  if not workload.main then values.refuse(workload.pod, "containers", "none is left to run") end
   for name, state in pairs(without) do
     if state == "unknown" then values.refuse(workload.own, "without", "the pod has no container %s", name) end
   end
-  workload.containers, workload.main, workload.own.without = list, list[#list], nil
+  if #workload.sidecars > SIDECARS_MAX then
+    values.refuse(workload.pod, "containers", "harrow runs at most %d containers of a pod at once; %s", SIDECARS_MAX + 1,
+      how_to_leave_out(workload, workload.sidecars[#workload.sidecars]))
+  end
 end
 
 -- Replaces $(NAME) if there is such a variable. $$ stands for $, so $$(NAME) gives $(NAME).
@@ -144,9 +172,8 @@ local function action_of(container, given, variables)
     headers = next(headers) and headers } }
 end
 
--- Returns the field `pod` of the service.
-function containers.pod(workload)
-  local container, pod, constants = workload.main, {}, {}
+local function life_of(container)
+  local life, constants = { name = containers.program_name(container), after_init = container.after_init }, {}
   -- The kubelet replaces only variables with a literal value in the command of a probe, and none in that of a hook.
   for _, variable in ipairs(container.env or {}) do constants[variable.name] = variable.value or "" end
   for _, name in ipairs { "startup", "readiness", "liveness" } do
@@ -155,13 +182,20 @@ function containers.pod(workload)
     if probe then
       probe.delay, probe.interval, probe.timeout = given.initialDelaySeconds, given.periodSeconds, given.timeoutSeconds
       probe.successes, probe.failures = given.successThreshold, given.failureThreshold
-      probe.grace, pod[name] = given.terminationGracePeriodSeconds, probe
+      probe.grace, life[name] = given.terminationGracePeriodSeconds, probe
     end
   end
 
   local hook = (container.lifecycle or {}).preStop
-  pod.pre_stop = hook and (hook.exec and { command = hook.exec.command } or action_of(container, hook))
-  pod.ordered = workload.spec.podManagementPolicy == "OrderedReady" or nil
+  life.pre_stop = hook and (hook.exec and { command = hook.exec.command } or action_of(container, hook))
+  return life
+end
+
+-- Returns the part of the service's field `pod` that describes its containers.
+function containers.pod(workload)
+  local pod, sidecars = life_of(workload.main), {}
+  for i, container in ipairs(workload.sidecars) do sidecars[i] = life_of(container) end
+  pod.sidecars = unless_empty(sidecars)
   return pod
 end
 

@@ -31,7 +31,7 @@ end
 --|
 --| - There is no API server: custom resources, CronJobs, `Endpoints` and `readinessGates`.
 --| - A node has no access to the host: `privileged`, `hostNetwork`, `hostPID`, `hostIPC`, `hostPath` and devices.
---| - A pod has one container beside its init containers, and no `postStart` hook.
+--| - A pod has at most nine containers that keep running, and no `postStart` hook.
 --| - Each node has its own disk: a claim that several pods mount, unless all only read it, and volumes from NFS, CSI
 --|   drivers, snapshots or images.
 --| - A Job runs one pod: `completions` and `parallelism`.
@@ -91,7 +91,7 @@ local container = object({
     postStart = refused("harrow runs no such hook; move its command into an init container or the entry point") },
   securityContext = security({ privileged = host },
     "allowPrivilegeEscalation capabilities procMount readOnlyRootFilesystem"),
-  restartPolicy = refused("this makes it a second container, and a pod can have only one; leave it out with `without`"),
+  restartPolicy = { type = "text", choices = { "Always" } },
   volumeDevices = host,
 }, "resizePolicy stdinOnce terminationMessagePath terminationMessagePolicy tty")
 
@@ -133,7 +133,7 @@ local pod = object({
   dnsPolicy = refused("all pods ask the cluster's DNS server", "ClusterFirst", "ClusterFirstWithHostNet"),
   setHostnameAsFQDN = refused("a pod's host name is its short name"),
   readinessGates = refused("no controller sets the conditions of a pod"),
-  ephemeralContainers = refused("a pod can have only one container"),
+  ephemeralContainers = refused("only `kubectl debug` adds these, to a pod that runs; remove them"),
   hostNetwork = host, hostPID = host, hostIPC = host, resourceClaims = host,
 }, [[
   activeDeadlineSeconds affinity automountServiceAccountToken dnsConfig hostUsers imagePullSecrets nodeName

@@ -40,7 +40,9 @@ local function port_of(object, given, members)
   local text = given.targetPort or "0"
   local target = tonumber(text) or {}
   for _, workload in ipairs(type(target) == "table" and members or {}) do
-    target[workload.short_name] = containers.port(workload.main, text, given.protocol)
+    for _, container in ipairs { workload.main, table.unpack(workload.sidecars) } do
+      target[workload.short_name] = target[workload.short_name] or containers.port(container, text, given.protocol)
+    end
     if not target[workload.short_name] then
       findings.note("%s has no port %s for the Service %s", workload.name, text, object.name)
     end

@@ -58,7 +58,7 @@ local function pod_field(workload, reference)
     ["metadata.labels"] = lines_of(labels), ["metadata.annotations"] = lines_of(annotations),
     ["spec.serviceAccountName"] = workload.pod.serviceAccountName or workload.pod.serviceAccount or "default",
     ["status.podIP"] = "<pod:address>", ["status.podIPs"] = "<pod:address>",
-    ["spec.nodeName"] = "<pod:name>", ["status.hostIP"] = "<pod:address>", ["status.hostIPs"] = "<pod:address>" }
+    ["spec.nodeName"] = "<pod:node>", ["status.hostIP"] = "<pod:address>", ["status.hostIPs"] = "<pod:address>" }
   if path == "spec.nodeName" or path:find("^status%.host") then
     findings.note("each pod is its own machine, so %s names the pod itself", path)
   end

@@ -14,6 +14,8 @@ local values = core.module "targets/kubernetes/values"
 
 local GRACE, GRACE_MAX = 30, 3600 -- the default of terminationGracePeriodSeconds, and harrow's limit
 local RESTARTS = { Always = "always", OnFailure = "on-failure", Never = "no" }
+local OWNERS = { Deployment = "replica-set", ReplicaSet = "replica-set", StatefulSet = "stateful-set",
+  DaemonSet = "daemon-set", Job = "job", Pod = "none" }
 
 local file = objects.settings
 local settings = file.services or {}
@@ -98,19 +100,31 @@ local function translate_names(workload)
   if fields.subdomain == "" then fields.subdomain = nil end
 end
 
+-- An exported Pod names its controller, although that may not be in the manifests.
+local function owner_of(workload)
+  for _, reference in ipairs(workload.kind == "Pod" and workload.object.metadata.ownerReferences or {}) do
+    local kind = values.text_at(reference, "kind") or ""
+    if OWNERS[kind] then return OWNERS[kind] end
+    findings.note("harrow assumes that its %s replaces the Pod %s as a StatefulSet would", kind, workload.name)
+    return OWNERS.StatefulSet
+  end
+  return OWNERS[workload.kind]
+end
+
 local function translate_life(workload)
   local fields, grace = workload.fields, workload.pod.terminationGracePeriodSeconds or GRACE
   if grace > GRACE_MAX then findings.ignore("", "a terminationGracePeriodSeconds beyond one hour") end
   fields.stop_grace = math.max(0.001, math.min(grace, GRACE_MAX))
   fields.pod, fields.restart = containers.pod(workload), RESTARTS[workload.pod.restartPolicy]
+  fields.pod.owner, fields.pod.ordered = owner_of(workload), workload.spec.podManagementPolicy == "OrderedReady" or nil
   if workload.is_lasting or workload.own.suite then
     if workload.kind == "DaemonSet" then findings.note("the DaemonSet %s has one pod", workload.name) end
     return
   end
 
-  -- A Job replaces a pod that has failed, unless backoffLimit is 0.
-  local retries = workload.kind == "Job" and workload.spec.backoffLimit ~= 0 or fields.restart ~= "no"
-  fields.once, fields.restart = true, retries and "on-failure" or "no"
+  -- Only a Job replaces a pod that has failed, and its pods never have the policy Always.
+  local restarts = fields.restart == "on-failure" or fields.restart == "always" and workload.kind ~= "Job"
+  fields.once, fields.restart, fields.pod.retries = true, restarts and "on-failure" or "no", workload.spec.backoffLimit
 end
 
 -- Helm runs the hooks of one stage by their weights, and then by their names. Tests come last.
@@ -145,28 +159,31 @@ local function translate_suite(workload, node, image)
   local command = node.argv or table.move(args, 1, #args, #words_at(image, "Entrypoint") + 1,
     words_at(image, "Entrypoint"))
   for i, word in ipairs(command) do
-    command[i] = word:gsub("<pod:name>", workload.short_name)
+    command[i] = word:gsub("<pod:(%l+)>", { name = workload.short_name, node = workload.short_name })
     if command[i]:find("<pod:") then values.refuse(workload.main, "command", "a suite cannot use its own address") end
   end
   workload.fields.command, node.argv, node.args = command, nil, nil
 end
 
-local function add_images(workload)
-  local node = workload.nodes[#workload.nodes]
-  for i, container in ipairs(workload.containers) do
-    local own_image = container == workload.main and workload.own.image or nil
-    local name, image = containers.load_image(container, own_image and tostring(own_image))
-    if not image then return end
-    workload.nodes[i].user = containers.user(workload, container, image)
-    if container ~= workload.main then
-      node.init = node.init or {}
-      node.init[i], workload.nodes[i].name, workload.nodes[i].image = workload.nodes[i], container.name, name
-      node.init[i].stdin_open, node.init[i].stop_signal = nil, nil
-    else
-      workload.fields.image = name
-      if workload.own.suite then translate_suite(workload, node, image) end
-    end
+-- Returns the containers as a list for the function `node`, or nil if there are none.
+local function with_images(workload, list)
+  local nodes = {}
+  for i, container in ipairs(list) do
+    local node, name, image = workload.nodes[container], containers.load_image(container)
+    node.name, node.image = list == workload.init and container.name or containers.program_name(container), name
+    node.user, nodes[i] = image and containers.user(workload, container, image), node
   end
+  return nodes[1] and nodes
+end
+
+local function add_images(workload)
+  local node = workload.nodes[workload.main]
+  local name, image = containers.load_image(workload.main, workload.own.image and tostring(workload.own.image))
+  node.init, node.sidecars = with_images(workload, workload.init), with_images(workload, workload.sidecars)
+  if not image then return end
+
+  node.user, workload.fields.image = containers.user(workload, workload.main, image), name
+  if workload.own.suite then translate_suite(workload, node, image) end
   workload.fields.node = literal.code('require("lib.pod").node', node)
 end
 
@@ -178,7 +195,9 @@ for _, workload in ipairs(workloads) do
   workload.links = routes.variables(file.routes, workload)
   translate_names(workload)
   translate_life(workload)
-  for i, container in ipairs(workload.containers) do workload.nodes[i] = containers.describe(workload, container) end
+  for _, container in ipairs(workload.containers) do
+    workload.nodes[container] = containers.describe(workload, container)
+  end
 end
 order_hooks(workloads)
 findings.stop_if_refused() -- before the images, which may take minutes to fetch

@@ -142,7 +142,8 @@ void state_call(lua_State *L, const char *function, uint32_t node, int results);
 
 /* module_io.c. Modules call this before any I/O. Raises an error if the file may do none now. */
 struct state *state_for_io(lua_State *L);
-uint8_t state_node_at(const struct state *s, struct bytes host); /* by address or name; NODE_NONE if it is no node */
+uint8_t state_node_at(const struct state *s, struct bytes host);    /* by address or name; NODE_NONE if it is no node */
+uint8_t state_node_behind(const struct state *s, const char *host); /* a route to only one node; or NODE_NONE */
 uint32_t state_address_of(const struct state *s, struct bytes name); /* of a route or a node, as an s_addr; or 0 */
 /* Modules call this when they connect, send or receive. NODE_NONE stands for any other peer, such as a program. */
 void state_contact(struct state *s, uint8_t node);

@@ -229,7 +229,7 @@ static enum third_party_status outcome_take(lua_State *L, int at, const char *f)
  *|
  *| Call it before you send the request, so that a timeout is attributed to the node, too. If you call it several
  *| times, the last call counts.
- *| @arg node Node|integer|string -- the node, or its number, name or address
+ *| @arg node Node|integer|string -- the node, its number, name or address, or a Service of only that node
  *| @example answered_by("n2") */
 static int name_node(lua_State *L) {
     struct state *s = state_of(L);
@@ -241,6 +241,7 @@ static int name_node(lua_State *L) {
     const char *host = luaL_tolstring(L, -1, NULL);
     uint8_t node =
         number >= 1 && number <= s->cluster->size ? (uint8_t)(number - 1) : state_node_at(s, bytes_str(host));
+    if (node == NODE_NONE) node = state_node_behind(s, host);
     if (node == NODE_NONE) return luaL_error(L, "answered_by needs a node, its number or its address, not %s", host);
     if (!s->route->has_contact || s->route->first == NODE_NONE) s->route->first = node;
     s->route->last = node;

@@ -142,6 +142,7 @@ int state_protect(struct state *s, lua_CFunction body, void *arg, struct error *
  *| @option name string = present -- its host name, such as `"n1"` or `"app-2"`
  *| @option address string = present -- its IPv4 address, which `process.move` changes
  *| @option folder string = present -- the path of its data directory, which is the disk that faults affect
+ *| @option pod_name string -- in the function `node`: the name of its current pod, if that is not `name`
  *| @option kind string -- the name of its kind or service, if the file has any
  *| @option number integer -- its number across all services. In a service, `id` counts only that service's nodes
  *| @option joins boolean = present -- true if it joins a running cluster in a membership change
@@ -160,6 +161,10 @@ static void add_nodes(lua_State *L, const struct third_party_cluster *c) {
         lua_setfield(L, -2, "address");
         lua_pushstring(L, c->nodes[i].folder);
         lua_setfield(L, -2, "folder");
+        if (*c->nodes[i].pod_name) {
+            lua_pushstring(L, c->nodes[i].pod_name);
+            lua_setfield(L, -2, "pod_name");
+        }
         if (i < c->size - c->spares) {
             lua_pushvalue(L, -1);
             lua_rawseti(L, -4, (lua_Integer)i + 1);

@@ -55,11 +55,13 @@ struct third_party_commands {
     const char *log_folder; /* in both worlds, for the standard error of process.start; may be NULL; borrowed */
 };
 
+#define POD_NAME_BYTES 64
 struct third_party_node {
     char address[48]; /* at the start of the run, as text; see third_party_address */
     char folder[512]; /* for the node's data, logs and configuration */
     char disk[512];   /* the folder for the files that node() returns; if empty, `folder` is used */
     char here[512];   /* cluster.here for its commands, if the node is on another machine; otherwise empty */
+    char pod_name[POD_NAME_BYTES]; /* of its current pod, if that differs from its own name; otherwise empty */
 };
 struct third_party_cluster {
     uint32_t size, spares; /* all places, and how many of the last ones have no founder */
@@ -191,18 +193,32 @@ int log_matcher_match(struct log_matcher *m, struct bytes line, uint64_t *matche
 
 enum pod_action { POD_STARTUP, POD_READINESS, POD_LIVENESS, POD_PRE_STOP, POD_ACTIONS };
 extern const char *const pod_action_names[POD_ACTIONS]; /* their fields in `pod` */
-struct pod_options {                                    /* the field `pod` of a service */
-    bool given, is_ordered;
-    struct pod_probe { /* of POD_PRE_STOP, only `given` is set */
+struct pod_container {
+    const char *name;    /* may be NULL for the first one */
+    bool is_init;        /* it is an init container that keeps running */
+    uint32_t after_init; /* so many ordinary ones complete before that */
+    struct pod_probe {   /* of POD_PRE_STOP, only `given` is set */
         bool given;
         uint64_t delay_ns, interval_ns, timeout_ns, grace_ns; /* the last is 0 if it states none */
         uint32_t successes, failures;
     } actions[POD_ACTIONS];
 };
+struct pod_options { /* the field `pod` of a service */
+    bool given, is_ordered;
+    enum pod_owner { OWNER_STATEFUL_SET, OWNER_REPLICA_SET, OWNER_DAEMON_SET, OWNER_JOB, OWNER_NONE } owner;
+    uint32_t retries; /* of a Job */
+    struct pod_container first, *sidecars;
+    size_t sidecars_count;
+};
+static inline const struct pod_container *pod_container(const struct pod_options *pod, uint32_t program) {
+    assert(program <= pod->sidecars_count);
+    return program ? &pod->sidecars[program - 1] : &pod->first;
+}
+uint32_t third_party_containers_max(const struct third_party_target *t); /* in any pod, or 0; `t` may be NULL */
 const struct pod_options *third_party_pod(const struct third_party_target *t, uint32_t node); /* or NULL */
 bool third_party_has_pods(const struct third_party_target *t);                                /* `t` may be NULL */
-/* Loads the images of the init containers that node() returns for a cluster with made-up addresses. */
-int third_party_load_init_images(const struct third_party_target *t, const char *spec, struct error *e);
+/* Loads the images of the init containers and sidecars that node() returns for a cluster with made-up addresses. */
+int third_party_load_pod_images(const struct third_party_target *t, const char *spec, struct error *e);
 
 /* What a driver needs of a service, besides its struct service. The target owns all of it. */
 struct third_party_service {
@@ -241,13 +257,14 @@ struct third_party_command {       /* how to start a node; freed by third_party_
     const char *directory;         /* to work in; NULL: the node's folder */
     struct container_options container;
     int stop_signal;
-    struct third_party_command *programs; /* in place of argv and env, if the node has named programs */
+    struct third_party_command *programs; /* the sidecars of a pod; or in place of argv and env, named programs */
     size_t programs_count;
     struct third_party_command *init; /* the init containers of a pod */
     size_t init_count;
     const struct container_image *image; /* in which it runs, or NULL */
     char *name;                          /* of such a program or container */
     bool has_ready;                      /* and whether it has a function `ready` */
+    bool has_own_command;                /* argv is not the entry point of its image */
     struct arena memory;                 /* owns all of it */
 };
 /* Gets the command of a node (0-based) from the target file, and writes the files that it lists. Existing files are
@@ -327,6 +344,7 @@ struct third_party_call {
     bool preconnects;    /* in place of an operation: connect to the node */
     bool is_upkeep;      /* `f` is a task of `upkeep`; `key` (unless "") and the result are JSON texts */
     bool is_pod_action;  /* `f` is one of pod_action_names */
+    uint8_t program;     /* the container of that action */
     struct third_party_change {
         bool given; /* `f` adds, promotes, demotes or removes a member, and `key` is the member's id */
         uint8_t member;

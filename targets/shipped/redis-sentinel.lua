@@ -12,14 +12,16 @@ local port, sentinel_port, group = 6379, 26379, "harrow"
 local function ask(node, at_port, ...)
   local connection = redis.connect(node.address, at_port)
   if not connection then return nil end
-  local reply = connection:command(...)
+  local reply, word = connection:command(...)
   connection:close()
-  return reply
+  return reply, word
 end
 
--- What the node's sentinel knows of the primary: ip, config-epoch, num-other-sentinels and more.
+-- What the node's sentinel knows of the primary: ip, config-epoch, num-other-sentinels and more. A sentinel that
+-- manifests have configured has another name for its group.
 local function primary_of(node)
-  local fields, list = {}, ask(node, sentinel_port, "SENTINEL", "MASTER", group) or {}
+  local fields, list, word = {}, ask(node, sentinel_port, "SENTINEL", "MASTER", group)
+  list = list or word == "reply" and (ask(node, sentinel_port, "SENTINEL", "MASTERS") or {})[1] or {}
   for i = 1, #list, 2 do fields[list[i]] = list[i + 1] end
   return fields
 end
@@ -39,6 +41,12 @@ local function call(client, convert, ...)
   client.server:close() -- it has become a replica
   client.server = nil
   return retry("READONLY")
+end
+
+-- In Kubernetes, a server often announces a host name or the address of a Service. Its run id then identifies it.
+local function is_named_by(primary, cluster, node)
+  if not primary.ip or common.id_at(cluster.nodes, primary.ip) then return (primary.ip or node.address) == node.address end
+  return primary.runid == (ask(node, port, "INFO", "server") or ""):match("run_id:(%x+)")
 end
 
 local function done() return ok(nil) end
@@ -106,8 +114,8 @@ return {
   status = function(cluster, node)
     local text, primary = ask(node, port, "INFO", "replication"), primary_of(node)
     if not text then return nil end
-    local follows = text:match("master_host:([%d.]+)") or node.address
-    return { role = follows == node.address and (primary.ip or follows) == follows and "leader" or "follower",
+    local follows = text:match("master_host:(%S+)") or node.address
+    return { role = follows == node.address and is_named_by(primary, cluster, node) and "leader" or "follower",
       leader = common.id_at(cluster.nodes, follows),
       term = tonumber(primary["config-epoch"] or 0), applied = tonumber(text:match("master_repl_offset:(%d+)")) }
   end,

@@ -13,7 +13,7 @@ local core = ...
 local text = core.import("harness/script/draw/code.lua")
 local Draw = core.import("harness/script/draw/draw.lua")
 local code, either, pick, where = text.code, text.either, text.pick, Draw.where
-local some, expendable = text.word "some", text.word "expendable"
+local some, expendable, container = text.word "some", text.word "expendable", text.word "container"
 -- The longest duration of the fault. A delay of math.huge would drop packets, and their sender may never repeat them.
 local longest = text.word "longest"
 
@@ -35,7 +35,8 @@ local lost_replies = "network.lose_replies { " .. inward .. " }"
 --| - `kill`, `stop`: it gets SIGKILL (`kill`) or its stop signal (`stop`), and then restarts. This applies only if the
 --|   service supports `restarts`.
 --| - `delete`: it is deleted, by force or gracefully, and a new pod takes its place. This applies only to
---|   [pods](kubernetes.md#pods) whose service supports `restarts`.
+--|   [pods](kubernetes.md#pods) that have a controller, and whose service supports `restarts`.
+--| - `container`: one container of a pod with several is killed, stopped or paused.
 --| - `power`: it loses power, and with it unsynced writes. This applies only if the service supports `restarts` and
 --|   `syncs`.
 --| - `pause`: it is frozen with SIGSTOP.
@@ -89,8 +90,10 @@ local rows = {
     code("process.kill(%s)", some),
     code("process.restart(%s, { down = %s })", some, either(0.01, 0.5)) } },
   { name = "stop", weight = 2, of_service = "restarts", forms = { code("process.terminate(%s)", some) } },
-  { name = "delete", weight = 6, of_service = "pod restarts", forms = {
+  { name = "delete", weight = 6, of_service = "replaced restarts", forms = {
     code("process.%s(%s, { delete = true })", either("kill", "terminate"), some) } },
+  { name = "container", weight = 6, uses = "kill", of_service = "sidecars restarts", forms = {
+    code("process.%s(%s, { program = %s })", either("kill", "kill", "terminate", "pause"), some, container) } },
   { name = "power", weight = 2, needs = "fuse", of_service = "restarts syncs", forms = {
     code("disk.power_loss(%s, { keep = %s, tear = 0 })", some, either(0, 0.3)) } },
   { name = "pause", weight = 3, of_service = "known_bugs", outlasts = true, forms = { 'process.pause("there")' } },
@@ -191,7 +194,8 @@ local function traits_of(d, service, exposed)
   local has_suite = #where(d.stated.services, function(other) return other.suite end) > 0
   return setmetatable({
     own = not service.shipped,
-    pod = service.pod,
+    replaced = service.pod and not service.is_bare,
+    sidecars = #service.containers > 1,
     known_bugs = not (d.avoid and service.shipped),
     linked = #exposed > 1 or #service.nodes > 1,
     serves = service.serves and not has_suite,
@@ -266,6 +270,7 @@ local function new_nemeses(d, everyone, calm)
     out:add_every(d:form_of(row), after or calm, rounds and schedule .. ", times = " .. rounds or schedule, aim, {
       some = service and #service.nodes > 1 and either('"there"', '"there"', service.selector) or '"there"',
       expendable = service and text.quoted(core.names { service.nodes[#service.nodes] }),
+      container = service and row.name == "container" and text.quoted(choose(service.containers)),
       longest = duration[2], everyone = everyone })
   end
 end

@@ -1,6 +1,7 @@
 -- The faults of Chaos Mesh, with one row for each kind and action. A row gets the field `spec` and the step, which has
 -- its nodes already, and returns the fault. The meanings and defaults are those of the API v1alpha1.
 local core = ...
+local containers = core.import("harness/script/experiments/containers.lua")
 local kills = core.import("harness/script/experiments/kills.lua")
 local selectors = core.import("harness/script/experiments/selectors.lua")
 local source = core.import("harness/script/experiments/source.lua")
@@ -63,6 +64,11 @@ local function sample_of(spec)
   return sample
 end
 
+-- Older versions have only containerName.
+local function container_names(spec)
+  return spec:get(spec:get("containerName").given and "containerName" or "containerNames")
+end
+
 -- A kill happens once, whatever the duration is.
 local function pod_kill(spec, step)
   return kills.delete_pod(spec:get("action"), step, spec:get("gracePeriod"):integer(0, units.DELAY_MAX, 0))
@@ -71,12 +77,12 @@ end
 local function container_kill(spec, step)
   local grace = spec:get("gracePeriod")
   if grace:integer(0, units.DELAY_MAX, 0) > 0 then grace:note("it applies only to pod-kill, as in Chaos Mesh") end
-  return kills.kill_container(spec:get("action"), step, 0)
+  return kills.kill_container(container_names(spec), spec:get("action"), step, 0)
 end
 
 local function pod_failure(spec)
   spec:note_keys("gracePeriod", "it applies only to pod-kill, as in Chaos Mesh")
-  return call("process.kill", nodes)
+  return kills.fail_pod()
 end
 
 -- Returns LinkOptions. Without a target, the fault hits all traffic of the pods, and so that with the clients, too.
@@ -273,7 +279,7 @@ local function stress(spec)
   return source.cpu_stress(cpu, busy, busy)
 end
 
--- `key` is the field that has the spec in a Schedule or a Workflow.
+-- `key` is the field that has the spec in a Schedule or a Workflow. A kind `of_containers` hits only some containers.
 local kinds = {
   PodChaos = { key = "podChaos",
     actions = { ["pod-kill"] = pod_kill, ["container-kill"] = container_kill, ["pod-failure"] = pod_failure } },
@@ -282,16 +288,21 @@ local kinds = {
   DNSChaos = { key = "dnsChaos", actions = { error = dns_error, random = dns_random } },
   HTTPChaos = { key = "httpChaos", action = http },
   IOChaos = { key = "ioChaos", actions = { latency = io_latency, fault = io_fault, mistake = io_mistake } },
-  TimeChaos = { key = "timeChaos", action = time },
-  StressChaos = { key = "stressChaos", action = stress },
+  TimeChaos = { key = "timeChaos", of_containers = true, action = time },
+  StressChaos = { key = "stressChaos", of_containers = true, action = stress },
 }
 
 -- Returns the step for the spec of a row of `kinds`.
 local function step_of(kind, spec)
   spec:refuse_keys("remoteCluster", "a run has only one cluster")
-  spec:note_keys("containerNames containerName", "the fault hits all programs of the node")
   local step = { on = sample_of(spec), lasts = units.duration(spec:get("duration")) }
-  step.fault = (kind.action or spec:get("action"):choice(kind.actions))(spec, step)
+  local action = kind.action or spec:get("action"):choice(kind.actions)
+  if kind.of_containers then
+    containers.require_all(container_names(spec), step)
+  elseif action ~= container_kill then
+    spec:note_keys("containerNames containerName", "the fault hits all programs of the node")
+  end
+  step.fault = action(spec, step)
   return step
 end
 

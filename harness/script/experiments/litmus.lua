@@ -47,7 +47,8 @@ local function container_kill(env, step, name)
   local interval = env:get("CHAOS_INTERVAL"):integer(0, units.TIME_MAX, 10)
   local grace = env:get("SIGNAL"):choice({ SIGKILL = 0, SIGTERM = step.status_timeout }, "SIGKILL")
   step.same_nodes = true
-  return repeated_kill(step, name, kills.kill_container, grace, interval, interval)
+  local function kill(...) return kills.kill_container(env:get("TARGET_CONTAINER"), ...) end
+  return repeated_kill(step, name, kill, grace, interval, interval)
 end
 
 -- CPU_CORES=0 means a worker for each CPU.
@@ -207,7 +208,8 @@ local function check_variables(env)
     if field.used and field.is_indirect then field:problem("harrow cannot read `valueFrom`; write the value") end
   end
   env:note_keys(OWN_VARIABLES, OWN_PODS)
-  env:note_keys("TARGET_CONTAINER", "the fault hits all programs of the node")
+  local container = env.by_key.TARGET_CONTAINER
+  if not (container and container.used) then env:note_keys("TARGET_CONTAINER", "the fault hits the whole node") end
   env:note_keys("NETWORK_INTERFACE", "a node has only one network interface")
   env:note_keys("POD_TERMINATION_ORDER", "the nodes take turns in the order of their numbers")
   for _, field in ipairs(env) do

@@ -152,6 +152,15 @@ static void push_facts(lua_State *L, const struct target *t) {
     lua_setfield(L, -2, "sizes");
 }
 
+void script_describe_pod(lua_State *L, const struct pod_options *pod) {
+    set_boolean(L, "pod", pod->given);
+    set_boolean(L, "is_bare", pod->given && pod->owner == OWNER_NONE);
+    lua_newtable(L);
+    for (uint32_t i = 0; i <= pod->sidecars_count; i++)
+        if (pod_container(pod, i)->name) append_string(L, pod_container(pod, i)->name);
+    lua_setfield(L, -2, "containers");
+}
+
 static void push_service(lua_State *L, const struct target *t, uint32_t index) {
     static const char *const features[] = {"dns_faults",   "new_address",     "restarts",         "syncs",
                                            "failover",     "survives_damage", "survives_restore", "survives_truncation",
@@ -164,7 +173,7 @@ static void push_service(lua_State *L, const struct target *t, uint32_t index) {
     set_boolean(L, "spared", s->spared);
     set_boolean(L, "suite", s->is_suite);
     set_boolean(L, "may_complete", third_party_service(t->file, index)->may_complete);
-    set_boolean(L, "pod", third_party_service(t->file, index)->pod.given);
+    script_describe_pod(L, &third_party_service(t->file, index)->pod);
     set_boolean(L, "shipped", s->is_shipped);
     set_boolean(L, "has_leader", s->has_leader);
     set_boolean(L, "is_member", services_separate_members(&t->services) & s->nodes);
@@ -184,6 +193,9 @@ static void push_service(lua_State *L, const struct target *t, uint32_t index) {
     lua_newtable(L);
     for (size_t i = 0; i < sizeof features / sizeof *features; i++)
         set_boolean(L, features[i], target_supports(&t->of_service[index], features[i]));
+    const struct third_party_service *details = third_party_service(t->file, index);
+    if (details->pod.given && details->pod.owner == OWNER_NONE && details->restart == RESTART_NO)
+        set_boolean(L, "restarts", false); /* nothing would start it again */
     lua_setfield(L, -2, "supports");
 }
 

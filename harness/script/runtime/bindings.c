@@ -76,7 +76,7 @@ static const struct target *application_of(lua_State *L) {
 }
 
 /* services(): returns { name =, nodes =, once =, spared =, suite =, has_leader =, has_shards =, is_member =,
- * stop_grace =, movable = } for each service, or nil without any. */
+ * stop_grace =, movable =, pod = } for each service, or nil without any. */
 static int core_services(lua_State *L) {
     const struct target *t = application_of(L);
     lua_pushnil(L);
@@ -91,7 +91,7 @@ static int core_services(lua_State *L) {
         set_boolean(L, "spared", s->spared);
         set_boolean(L, "suite", s->is_suite);
         set_boolean(L, "movable", t->movable & s->nodes);
-        set_boolean(L, "pod", third_party_service(t->file, i)->pod.given);
+        script_describe_pod(L, &third_party_service(t->file, i)->pod);
         lua_pushnumber(L, ns_to_seconds(third_party_service(t->file, i)->stop_grace_ns));
         lua_setfield(L, -2, "stop_grace");
         set_boolean(L, "has_leader", s->has_leader);
@@ -575,6 +575,7 @@ static int core_node_status(lua_State *L) {
         set_integer(L, "twin", w->activity.twins.partner[node_argument(L, 1)] + 1);
     if (world_is_byzantine(w, node_argument(L, 1))) set_boolean(L, "byzantine", true);
     if (status.stopping) set_boolean(L, "stopping", true);
+    if (status.backs_off) set_boolean(L, "backs_off", true);
     if (status.completed) set_boolean(L, "completed", true);
     if (status.kind) set_string(L, "kind", status.kind);
     bool is_silent = status.opaque && status.seen.has_answered && !status.seen.role_seen;

@@ -81,13 +81,24 @@ void addresses_update_names(struct cluster *c) {
 }
 
 /* A job that has completed counts as up, but does not run. */
+static struct pod_endpoint endpoint_of(const struct cluster *c, uint8_t node) {
+    if (pod_options_of(c, node)) return pod_endpoint_of(c, node);
+    bool runs = c->node[node].runs;
+    return (struct pod_endpoint){runs, runs && c->world.ops->node_status(&c->world, node).up};
+}
+
 void addresses_update_routes(struct cluster *c) {
     if (!c->host || !has_routes(c->host->dynamic_names)) return;
     struct address_table *t = &c->host->dynamic_names->table;
-    uint32_t ready = 0;
-    for (uint8_t node = 0; node < t->nodes; node++)
-        if (c->node[node].runs && c->world.ops->node_status(&c->world, node).up) ready |= 1u << node;
+    uint32_t present = 0, ready = 0, draining = 0;
+    for (uint8_t node = 0; node < t->nodes; node++) {
+        struct pod_endpoint p = endpoint_of(c, node);
+        present |= (uint32_t)p.exists << node;
+        *(p.is_terminating ? &draining : &ready) |= (uint32_t)p.is_serving << node;
+    }
+    t->present = present;
     t->ready = ready;
+    t->draining = draining;
 }
 
 void addresses_poll_routes(struct cluster *c) {

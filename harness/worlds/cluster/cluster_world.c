@@ -68,6 +68,7 @@ static void on_timer(void *ctx, uint64_t tag) {
     case TIMER_ROUTES: addresses_poll_routes(c); break;
     case TIMER_TESTS: c->driver->on_tests_timer(c); break;
     case TIMER_PROBE: probes_on_timer(c, (uint8_t)id); break;
+    case TIMER_POD_STOP: pod_continue_stop(c, (uint8_t)id); break;
     case TIMER_NAMES: addresses_update_names(c); break;
     case TIMER_KILL: node_end_grace(c, (uint8_t)id, ALL_PROGRAMS, host_now_ns(c)); break;
     }
@@ -173,6 +174,7 @@ static struct node_status node_status(const struct world *w, uint8_t node) {
     status.completed = c->node[node].completed;
     status.up = (status.up && !node_is_draining(c, node)) || status.completed;
     EACH_PLACE(i, c->node[node].runs) status.stopping |= c->node[node].program[i].kill_due_ns != 0;
+    status.backs_off = pod_backs_off(c, node);
     status.seen.has_answered &= !c->node[node].completed;
     status.paused = faults_on_node(&c->faults, node).paused;
     const struct service *part = service_of_node(&c->parts, node);

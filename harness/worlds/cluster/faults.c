@@ -82,6 +82,11 @@ static int lose_power(struct cluster *c, const struct fault_spec *spec, uint32_t
     return 0;
 }
 
+/* While a pod's program 0 is an init container, the container whose name it has does not run. */
+static uint32_t programs_hit(const struct node *n, const struct fault_spec *spec) {
+    return programs_named(n, spec->program) & ~(uint32_t)(*spec->program && *n->pod.init_name);
+}
+
 static int begin_kill_fault(void *cluster, const struct fault_spec *spec, uint32_t *reached, struct error *e) {
     struct cluster *c = cluster;
     uint32_t running = 0;
@@ -94,7 +99,7 @@ static int begin_kill_fault(void *cluster, const struct fault_spec *spec, uint32
     if (spec->settings[0] && nodes_change_settings(c, spec->nodes, spec->settings, e)) return -1;
     if (spec->crash.restore_from && nodes_copy_backup(c, (uint8_t)(spec->crash.restore_from - 1), e)) return -1;
     EACH_PLACE(node, spec->nodes)
-        if (node_still_runs(c, (uint8_t)node) & programs_named(&c->node[node], spec->program)) running |= 1u << node;
+        if (node_still_runs(c, (uint8_t)node) & programs_hit(&c->node[node], spec)) running |= 1u << node;
     *reached |= running;
     EACH_PLACE(node, spec->kill.wipe ? spec->nodes : 0) c->node[node].must_erase = true;
     EACH_PLACE(node, spec->nodes) pod_on_kill_fault(c, (uint8_t)node, spec);
@@ -128,8 +133,9 @@ static bool apply_condition(void *cluster, uint8_t node, enum fault_kind kind, c
     const struct node *n = &c->node[node];
     struct node_condition condition = *given;
     if (kind == FAULT_UPKEEP || kind == FAULT_DNS) return false; /* these are no conditions of a node */
-    for (uint32_t i = 1; n->programs >> i; i++)
-        if (faults_on_program(&c->faults, node, n->program[i].name).paused) condition.paused_programs |= 1u << i;
+    EACH_PLACE(i, n->programs)
+        if (*n->program[i].name && faults_on_program(&c->faults, node, n->program[i].name).paused)
+            condition.paused_programs |= 1u << i;
     bool observed = c->host->ops->apply(c->host, node, kind, &condition);
     return observed && (!given->program || n->runs & programs_named(n, given->program));
 }
@@ -138,7 +144,7 @@ static int check_program(void *cluster, const char *name, struct error *e) {
     const struct cluster *c = cluster;
     for (uint8_t node = 0; node < c->config.nodes; node++)
         if (programs_named(&c->node[node], name)) return 0;
-    return error_set(e, "no node has a program '%s'; use a name from `programs` in the target file", name);
+    return error_set(e, "no node has a program '%s'; name a container of a pod, or one of a node's `programs`", name);
 }
 
 static struct fault_evidence count_evidence(void *cluster, uint8_t node, const struct fault_spec *spec, bool at_end) {

@@ -588,7 +588,8 @@ const char **inside_follow(struct cluster *c, uint8_t node, uint8_t program, con
     follow_log(c, node, program);
     /* Beside the node's disk, where no fault reaches. The program may run as another user. */
     const char *own = h->layout.nodes[node].folder;
-    char *suffix = xformat("%s%s" HOST_ASSERTIONS_SUFFIX, program ? "-" : "", c->node[node].program[program].name);
+    char *suffix =
+        xformat("%s%s" HOST_ASSERTIONS_SUFFIX, program ? "-" : "", program ? c->node[node].program[program].name : "");
     char *folder = h->files->follow(h, node, program, suffix);
     if (folder && mkdir(folder, 0777) == 0) chmod(folder, 0777);
     if (folder) empty_assertions(c, node, program, folder);

@@ -2,7 +2,8 @@
  *   cluster_world.c  the world: time, timers, and the start of a run
  *   supervisor.c     starts, stops and replaces nodes
  *   restarts.c       decides when a program starts again after an exit
- *   pods.c           creates and stops the nodes that are Kubernetes pods
+ *   pods.c           the states of the nodes that are Kubernetes pods
+ *   pod_stops.c      stops their containers
  *   probes.c         runs their probes
  *   faults.c         applies faults to the nodes
  *   addresses.c      moves nodes to new addresses
@@ -19,6 +20,7 @@
 
 #include "harness/worlds/client/pools.h"
 #include "harness/worlds/cluster/cluster_world.h"
+#include "harness/worlds/cluster/pods.h"
 
 struct cluster;
 
@@ -82,9 +84,10 @@ struct driver { /* how the cluster talks to the nodes of a target */
     void (*on_tests_timer)(struct cluster *c);
     bool (*finish_tests)(struct cluster *c, bool settled);
     void (*announce_fault)(struct cluster *c, uint64_t time_ns);
-    /* For pods: starts an action, which ends with pod_on_action_done, and cancels all of them. */
-    void (*start_pod_action)(struct cluster *c, uint8_t node, enum pod_action action, uint64_t timeout_ns);
-    void (*cancel_pod_actions)(struct cluster *c, uint8_t node);
+    /* For the containers of pods. An action that is not cancelled ends with probes_on_result or pod_on_hook_done. */
+    void (*start_pod_action)(struct cluster *c, uint8_t node, uint8_t program, enum pod_action action,
+                             uint64_t timeout_ns);
+    void (*cancel_pod_action)(struct cluster *c, uint8_t node, uint8_t program, enum pod_action action);
     bool restores_by_command; /* a node's first process after a restore turns the backup into its data */
     /* For clients.c: starts a call, which ends with cluster_clients_on_done unless it is abandoned. A driver that ends
      * each call in time by itself needs neither `abandon` nor cluster_clients_on_timer. */
@@ -94,7 +97,7 @@ struct driver { /* how the cluster talks to the nodes of a target */
 extern const struct driver bundled_driver, target_file_driver, node_program_driver;
 
 struct program_state {
-    char name[PROGRAM_NAME_MAX];  /* "" for number 0 */
+    char name[PROGRAM_NAME_MAX];  /* "" for number 0, unless that is the container of a pod */
     bool has_served;              /* the node was up while it ran, and before another program started */
     bool stays_down;              /* it exited by itself, and the target disables restarts */
     uint64_t start_due_ns;        /* when to start it, on the host's clock; UINT64_MAX if no start is planned */
@@ -110,24 +113,6 @@ struct program_state {
     uint32_t early_exits;         /* all exits before the run began, if it has a restart policy */
     uint64_t started_ns;          /* on the host's clock */
     uint64_t backoff_ns;          /* the delay that its restart policy has reached, or 0 */
-};
-
-struct pod {
-    uint32_t number;    /* as in struct container_options; 0 until it is first created */
-    bool is_deleted;    /* its next start creates a new pod */
-    size_t init_done;   /* how many init containers have completed */
-    char init_name[64]; /* of the init container that was started last; "" once the main container has started */
-    bool has_started, is_ready, was_ready; /* by the probes of the main container that runs now */
-    bool is_unhealthy;                     /* it is stopping because a probe has failed */
-    uint64_t grace_end_ns;                 /* while pre_stop runs */
-    struct probe_state {
-        uint64_t due_ns; /* of its next execution, on the host's clock; 0 if none is planned */
-        bool is_running;
-        uint32_t successes, failures; /* in a row */
-        uint64_t slow_windows;        /* the run's late and starved windows at its last success, or at the start */
-        const char *failure;          /* describes the latest one; the history owns this and the next text */
-    } probe[POD_PRE_STOP];
-    const char *last_stop; /* why a probe last stopped it; NULL once a later container has passed its probes */
 };
 
 struct node {
@@ -166,6 +151,7 @@ enum cluster_timer {
     TIMER_ROUTES,
     TIMER_TESTS,
     TIMER_PROBE,
+    TIMER_POD_STOP,
     TIMER_NAMES
 };
 
@@ -242,7 +228,12 @@ int supervisor_check_starts(struct cluster *c, struct error *e); /* fails if har
 void supervisor_halt(struct cluster *c, const char *why);        /* ends the run, with this note */
 int node_add_program(struct cluster *c, uint8_t node, const char *name, struct error *e);
 uint32_t programs_named(const struct node *n, const char *name); /* returns a mask; "" means all */
-void node_restart(struct cluster *c, uint8_t node);              /* soon starts the programs that no fault keeps down */
+struct program_prefix {
+    char text[PROGRAM_NAME_MAX + 1];
+};
+/* Returns the program's name and a space, or "" if it is the node's only one. */
+struct program_prefix program_prefix(const struct node *n, uint8_t program);
+void node_restart(struct cluster *c, uint8_t node); /* soon starts the programs that no fault keeps down */
 void node_on_start_timer(struct cluster *c, uint8_t node);
 struct node_phase node_phase(const struct cluster *c, uint8_t node, uint8_t program);
 void node_note_disk(struct cluster *c, uint8_t node, uint64_t time_ns); /* see struct disk_effects */
@@ -271,26 +262,10 @@ extern const struct membership_ops cluster_membership_ops;
 void restart_at(struct cluster *c, uint8_t node, uint8_t program, uint64_t host_ns);
 void restart_later(struct cluster *c, uint8_t node, uint8_t program); /* after a start that has failed */
 void restart_after_exit(struct cluster *c, uint8_t program, const struct node_exit *x);
-void restarts_on_recovery(struct cluster *c);                 /* ends the long delays */
+void restarts_back_off(struct cluster *c, uint8_t node, uint8_t program); /* for a container that a fault has ended */
+void restarts_on_recovery(struct cluster *c);                             /* ends the long delays */
+bool job_has_failed(const struct cluster *c, uint8_t node);
 bool is_in_crash_loop(const struct cluster *c, uint8_t node); /* it is down after several exits before time 0 */
-
-/* pods.c. All but pod_on_action_done also accept nodes that are not pods. */
-static inline const struct pod_options *pod_options_of(const struct cluster *c, uint8_t node) {
-    return third_party_pod(c->target->file, node);
-}
-bool pod_is_ready(const struct cluster *c, uint8_t node);      /* by its probes alone, and it is not stopping */
-uint8_t pod_awaited_by(const struct cluster *c, uint8_t node); /* whose turn comes before its creation, or NODE_NONE */
-void pod_before_start(struct cluster *c, uint8_t node);        /* creates the pod, unless it exists */
-void pod_on_kill_fault(struct cluster *c, uint8_t node, const struct fault_spec *spec);
-void pod_on_stopped(struct cluster *c, uint8_t node);                        /* one of its containers has ended */
-bool pod_begin_pre_stop(struct cluster *c, uint8_t node, uint64_t grace_ns); /* returns false if it has none */
-void pod_on_action_done(struct cluster *c, uint8_t node, enum pod_action action, const char *failure); /* or NULL */
-void pod_amend_report(const struct cluster *c, uint8_t node, struct node_report *r);
-
-/* probes.c */
-void probes_begin(struct cluster *c, uint8_t node); /* call it when the main container of a pod has started */
-void probes_on_timer(struct cluster *c, uint8_t node);
-void probes_on_result(struct cluster *c, uint8_t node, enum pod_action kind, const char *failure);
 
 extern const struct fault_ops cluster_fault_ops; /* faults.c */
 

@@ -55,7 +55,8 @@ static void emit_line(struct cluster *c, uint8_t node, const char *program, stru
 }
 
 static void end_line(struct cluster *c, uint8_t node, uint8_t program, uint64_t time_ns) {
-    emit_line(c, node, c->node[node].program[program].name, &c->log_times->readers[node][program].line, time_ns);
+    emit_line(c, node, program ? c->node[node].program[program].name : "", &c->log_times->readers[node][program].line,
+              time_ns);
 }
 
 void log_times_add(struct cluster *c, uint8_t node, const char *program, struct buffer *text) {

@@ -1,122 +1,303 @@
-/* The life of a node that is a Kubernetes pod. probes.c runs its probes.
+/* The life of a node that is a Kubernetes pod. probes.c runs its probes, pod_stops.c stops its containers, and
+ * restarts.c has their back-off. The paths below are those of kubernetes/kubernetes.
  *
- * The node's only program is each init container in turn, and then the main container. The supervisor restarts that
- * program like any other, and the pod stays the same. A deleted pod is replaced at the node's next start. */
+ *   state        next         when
+ *   gone         pending      its owner creates a pod (see `create`)
+ *   pending      running      the init containers have completed, or have started if they keep running
+ *   running      ready        all containers run, and their probes say that they are ready
+ *   ready        running      one of them has stopped, or has failed a probe
+ *   any          pending      the power fails; after the reboot, the kubelet runs the init containers again
+ *   any          terminating  the pod is deleted
+ *   terminating  gone         its last container has ended; until then, none of them restarts
+ *
+ * The sources are pkg/kubelet/pod_workers.go for the end of a pod, computePodActions in
+ * pkg/kubelet/kuberuntime/kuberuntime_manager.go for the order of starts, and pkg/kubelet/status/generate.go for
+ * readiness.
+ *
+ * Program 0 of the node is each ordinary init container in turn, and then the first container. The other programs are
+ * the sidecars. The supervisor starts and restarts them like any other program, but asks pod_may_start first. */
 #include "harness/worlds/cluster/internal.h"
 
+#include <stdio.h>
 #include <stdlib.h>
-#include <sys/param.h>
 
-/* The kubelet leaves this much after the signal, however long pre_stop took. */
-#define SIGNAL_GRACE_NS_MIN (2 * NS_PER_S)
+#include "base/cluster/routes.h"
 
-static bool runs_main_container(const struct cluster *c, uint8_t node) {
-    return c->node[node].runs && !*c->node[node].pod.init_name;
+/* The default of --node-monitor-grace-period (pkg/controller/nodelifecycle/config/v1alpha1/defaults.go). */
+#define NODE_MONITOR_GRACE_NS (50 * NS_PER_S)
+#define SUFFIX_LETTERS "bcdfghjklmnpqrstvwxz" /* without vowels, as in the names that Kubernetes generates */
+#define SUFFIX_LENGTH 5
+#define SUFFIX_STRIDE 1299709u /* a prime, so that the suffixes of a node's pods differ from each other */
+
+const struct pod_options *pod_options_of(const struct cluster *c, uint8_t node) {
+    return third_party_pod(c->target->file, node);
 }
 
-static bool exists(const struct pod *pod) {
-    return pod->number && !pod->is_deleted;
+static bool is_ready(const struct cluster *c, uint8_t node) {
+    return c->node[node].pod.state == POD_READY;
 }
 
-bool pod_is_ready(const struct cluster *c, uint8_t node) {
-    return c->node[node].pod.is_ready && !node_is_draining(c, node);
+static void set_gone(struct cluster *c, uint8_t node) {
+    struct pod *pod = &c->node[node].pod;
+    *pod = (struct pod){POD_GONE, .number = pod->number, .failed_runs = pod->failed_runs};
+    for (size_t i = 0; i < PROGRAMS_MAX; i++) c->node[node].program[i].backoff_ns = 0;
+}
+
+void pod_update(struct cluster *c, uint8_t node) {
+    struct node *n = &c->node[node];
+    struct pod *pod = &n->pod;
+    bool all_ready = true;
+    EACH_PLACE(i, n->programs) all_ready &= pod->container[i].run.is_ready;
+
+    if (pod->state == POD_TERMINATING && !n->runs) set_gone(c, node);
+    if (pod->state == POD_PENDING && n->runs & 1 && !*pod->init_name) pod->state = POD_RUNNING;
+    if (pod->state == POD_RUNNING || pod->state == POD_READY) pod->state = all_ready ? POD_READY : POD_RUNNING;
+    pod->was_ready |= pod->state == POD_READY;
+    addresses_update_names(c);
+}
+
+int pod_add_containers(struct cluster *c, uint8_t node, struct error *e) {
+    const struct pod_options *options = pod_options_of(c, node);
+    struct node *n = &c->node[node];
+    for (uint8_t i = 0; options && i <= options->sidecars_count; i++) {
+        const char *name = pod_container(options, i)->name;
+        snprintf(n->program[i].name, PROGRAM_NAME_MAX, "%s", name ? name : "");
+        n->programs |= 1u << i;
+        if (i && host_open_program_log(c->host, node, i, name, e)) return -1;
+    }
+    return 0;
 }
 
 uint8_t pod_awaited_by(const struct cluster *c, uint8_t node) {
     const struct pod_options *options = pod_options_of(c, node);
-    if (!options || !options->is_ordered || exists(&c->node[node].pod)) return NODE_NONE;
+    if (!options || !options->is_ordered || c->node[node].pod.state != POD_GONE) return NODE_NONE;
     EACH_PLACE(other, service_of_node(&c->target->services, node)->nodes & first_nodes(node) & ~c->faults.dead)
-        if (!pod_is_ready(c, (uint8_t)other) && !c->node[other].completed) return (uint8_t)other;
+        if (!is_ready(c, (uint8_t)other) && !c->node[other].completed) return (uint8_t)other;
     return NODE_NONE;
 }
 
-void pod_before_start(struct cluster *c, uint8_t node) {
-    struct pod *pod = &c->node[node].pod;
-    if (!pod_options_of(c, node) || exists(pod)) return;
-    *pod = (struct pod){.number = pod->number + 1};
-    if (pod->number == 1) return;
+/* Returns why nothing will ever start this container again, or NULL. */
+static const char *why_lost(const struct cluster *c, uint8_t node, uint8_t program) {
+    const struct pod *pod = &c->node[node].pod;
+    if (pod_options_of(c, node)->owner != OWNER_NONE) return NULL;
+    if (pod->state == POD_GONE && pod->number) return "it was deleted, and nothing replaces a pod without a controller";
+    bool never_restarts = third_party_service_of(c->target->file, node)->restart == RESTART_NO &&
+                          !pod_container(pod_options_of(c, node), program)->is_init;
+    return never_restarts && pod->container[program].is_held
+               ? "it was stopped, and has neither a restart policy nor a controller"
+               : NULL;
+}
 
-    log_node_event(c, node, "was deleted, and starts as a new pod");
-    c->node[node].program[0].backoff_ns = 0;
+/* Returns an init container that keeps running, comes before this program, and has not started yet; or 0. */
+static uint8_t awaited_sidecar(const struct cluster *c, uint8_t node, uint8_t program) {
+    const struct pod_options *options = pod_options_of(c, node);
+    const struct pod *pod = &c->node[node].pod;
+    for (uint8_t i = 1; i <= (program ? program - 1u : options->sidecars_count); i++) {
+        const struct pod_container *other = pod_container(options, i);
+        if (other->is_init && other->after_init <= pod->init_done && !pod->container[i].run.has_started) return i;
+    }
+    return 0;
+}
+
+bool pod_may_start(const struct cluster *c, uint8_t node, uint8_t program) {
+    const struct pod_options *options = pod_options_of(c, node);
+    const struct pod *pod = &c->node[node].pod;
+    if (!options) return true;
+    if (pod->state == POD_TERMINATING || pod->container[program].is_done || why_lost(c, node, program)) return false;
+    if (pod->state == POD_RUNNING || pod->state == POD_READY) return true;
+
+    const struct pod_container *own = pod_container(options, program);
+    if (program && (!own->is_init || own->after_init > pod->init_done)) return false;
+    return !awaited_sidecar(c, node, program);
+}
+
+/* The first pod has the name of its node. A later one gets a suffix, as in web-1-kqzxm. */
+static int rename_pod(struct cluster *c, uint8_t node, struct error *e) {
+    char suffix[SUFFIX_LENGTH + 1] = "", *name = c->host->layout.nodes[node].pod_name;
+    uint64_t digits = hash_mix(node, 0) % UINT32_MAX + (uint64_t)c->node[node].pod.number * SUFFIX_STRIDE;
+    for (size_t i = 0; i < SUFFIX_LENGTH; i++, digits /= sizeof SUFFIX_LETTERS - 1)
+        suffix[i] = SUFFIX_LETTERS[digits % (sizeof SUFFIX_LETTERS - 1)];
+    snprintf(name, POD_NAME_BYTES, "%.*s-%s", POD_NAME_BYTES - SUFFIX_LENGTH - 2, node_name(node).text, suffix);
+    if (third_party_service_of(c->target->file, node)->hostname) return 0;
+    return host_rename(c->host, node, name, e);
+}
+
+/* A StatefulSet reuses the name of a pod that is gone (pkg/controller/statefulset/stateful_set_control.go). The other
+ * controllers generate a new one (pkg/controller/controller_utils.go). Each pod gets a new address. */
+static int create(struct cluster *c, uint8_t node, struct error *e) {
+    struct pod *pod = &c->node[node].pod;
+    pod->state = POD_PENDING;
+    if (++pod->number == 1) return 0;
+
+    bool keeps_name = pod_options_of(c, node)->owner == OWNER_STATEFUL_SET;
+    if (!keeps_name && rename_pod(c, node, e)) return -1;
+    world_log(&c->world, node, "starts as a new pod%s%s", keeps_name ? "" : ", ", c->host->layout.nodes[node].pod_name);
     const struct host_names *names = c->host->dynamic_names;
     if (names && names->table.current[node]) node_move(c, node, &(struct fault_spec){.kind = FAULT_KILL});
+    return 0;
 }
 
-void pod_on_kill_fault(struct cluster *c, uint8_t node, const struct fault_spec *spec) {
+int pod_before_start(struct cluster *c, uint8_t node, struct error *e) {
     struct pod *pod = &c->node[node].pod;
-    pod->is_deleted |= spec->kill.deletes || spec->kill.wipe;
-    if (spec->kind == FAULT_POWER) pod->init_done = 0; /* after a reboot, the kubelet runs them again */
+    pod->silent_until_ns = 0;
+    return pod_options_of(c, node) && pod->state == POD_GONE ? create(c, node, e) : 0;
 }
 
-static void cancel_actions(struct cluster *c, uint8_t node) {
+void pod_on_started(struct cluster *c, uint8_t node, uint8_t program) {
     struct pod *pod = &c->node[node].pod;
-    c->driver->cancel_pod_actions(c, node);
-    for (size_t i = 0; i < POD_PRE_STOP; i++) pod->probe[i] = (struct probe_state){0};
-}
-
-void pod_on_stopped(struct cluster *c, uint8_t node) {
-    struct pod *pod = &c->node[node].pod;
+    struct container *k = &pod->container[program];
     if (!pod->number) return;
-    cancel_actions(c, node);
-    if (!pod->is_unhealthy && !c->is_recovering) pod->last_stop = NULL;
-    pod->has_started = pod->is_ready = pod->was_ready = pod->is_unhealthy = false;
+    if (k->is_held && host_now_ns(c) < k->backoff_end_ns) /* the scenario has overruled the kubelet */
+        c->node[node].program[program].backoff_ns = 0;
+    k->is_held = pod->was_ready = false;
+    k->backoff_end_ns = 0;
+    if (program || !*pod->init_name) probes_begin(c, node, program);
+    pod_update(c, node);
 }
 
-bool pod_begin_pre_stop(struct cluster *c, uint8_t node, uint64_t grace_ns) {
-    const struct pod_options *options = pod_options_of(c, node);
-    if (!options) return false;
-    cancel_actions(c, node);
-    addresses_update_names(c); /* it is no longer ready */
-    if (!options->actions[POD_PRE_STOP].given || !runs_main_container(c, node)) return false;
-    c->node[node].program[0].kill_due_ns = UINT64_MAX; /* until the signal is sent */
-    c->node[node].pod.grace_end_ns = host_now_ns(c) + grace_ns;
-    c->driver->start_pod_action(c, node, POD_PRE_STOP, grace_ns);
+void pod_on_stopped(struct cluster *c, uint8_t node, uint8_t program) {
+    struct pod *pod = &c->node[node].pod;
+    struct container *k = &pod->container[program];
+    if (!pod->number) return;
+    probes_end(c, node, program, false);
+    if (!k->run.is_unhealthy && !c->is_recovering) k->last_stop = NULL;
+    k->run = (struct container_run){0};
+    if (k->is_held && !pod->silent_until_ns) restarts_back_off(c, node, program);
+    pod_continue_stop(c, node);
+    pod_update(c, node);
+    if (pod->state == POD_GONE && c->node[node].programs != 1) /* the others may have been due for long */
+        EACH_PLACE(i, c->node[node].programs) restart_later(c, node, (uint8_t)i);
+}
+
+void pod_on_init_done(struct cluster *c, uint8_t node) {
+    struct node *n = &c->node[node];
+    world_log(&c->world, node, "has completed the init container %s", n->pod.init_name);
+    n->pod.init_done++;
+    n->ended[0] = 0;
+    n->program[0].restarts = 0;
+    n->program[0].backoff_ns = 0;
+    restart_at(c, node, 0, host_now_ns(c));
+}
+
+bool pod_on_container_done(struct cluster *c, uint8_t node, uint8_t program) {
+    struct node *n = &c->node[node];
+    n->pod.container[program].is_done = true;
+    EACH_PLACE(i, n->programs)
+        if (!n->pod.container[i].is_done && !pod_container(pod_options_of(c, node), i)->is_init) return false;
     return true;
 }
 
-void pod_on_action_done(struct cluster *c, uint8_t node, enum pod_action action, const char *failure) {
-    if (!node_still_runs(c, node)) return;
-    if (action != POD_PRE_STOP) {
-        probes_on_result(c, node, action, failure);
-        addresses_update_names(c); /* its readiness may have changed */
-        return;
-    }
-
-    if (failure) world_log(&c->world, node, "gets its stop signal although pre_stop failed: %s", failure);
-    c->node[node].program[0].kill_due_ns = MAX(c->node[node].pod.grace_end_ns, host_now_ns(c) + SIGNAL_GRACE_NS_MIN);
-    node_send_stop_signal(c, node, 0);
+void pod_end(struct cluster *c, uint8_t node) {
+    if (c->node[node].runs) nodes_kill(c, 1u << node, ALL_PROGRAMS);
+    set_gone(c, node);
+    addresses_update_names(c);
 }
 
-/* Returns why the pod is not ready, or NULL if its last exit or nothing says that. */
-static char *describe_trouble(const struct cluster *c, uint8_t node) {
+/* Without power, no kubelet is left to report the pod. Only the silence of its machine takes it out of its Services. */
+static void lose_power(struct cluster *c, uint8_t node) {
+    struct pod *pod = &c->node[node].pod;
+    if (pod->state == POD_GONE || pod->state == POD_TERMINATING || pod->silent_until_ns) return;
+    pod->served_before_silence = pod_endpoint_of(c, node).is_serving;
+    pod->silent_until_ns = host_now_ns(c) + NODE_MONITOR_GRACE_NS;
+    cluster_set_timer(c, pod->silent_until_ns, TIMER_NAMES, 0);
+    pod->state = POD_PENDING;
+    pod->init_done = 0;
+    for (size_t i = 0; i < PROGRAMS_MAX; i++)
+        c->node[node].program[i].backoff_ns = pod->container[i].backoff_end_ns = 0;
+}
+
+/* Kubernetes counts grace periods in whole seconds. With none, it removes the pod before the kubelet has stopped it. */
+static void delete_pod(struct cluster *c, uint8_t node, uint64_t grace_ns) {
+    struct pod *pod = &c->node[node].pod;
+    if (pod->state == POD_GONE) return;
+    log_node_event(c, node, "is deleted");
+    pod->state = POD_TERMINATING;
+    pod->is_forced |= grace_ns < NS_PER_S;
+    pod_update(c, node);
+}
+
+void pod_on_kill_fault(struct cluster *c, uint8_t node, const struct fault_spec *spec) {
+    struct node *n = &c->node[node];
+    if (!pod_options_of(c, node)) return;
+    EACH_PLACE(i, programs_named(n, spec->program)) n->pod.container[i].is_held = true;
+    if (spec->kill.deletes || spec->kill.wipe) delete_pod(c, node, spec->kill.grace_ns);
+    if (spec->kind == FAULT_POWER) lose_power(c, node);
+}
+
+bool pod_backs_off(const struct cluster *c, uint8_t node) {
+    const struct node *n = &c->node[node];
+    EACH_PLACE(i, n->programs & ~n->runs)
+        if (n->pod.container[i].is_held && host_now_ns(c) < n->pod.container[i].backoff_end_ns) return true;
+    return false;
+}
+
+/* A container with an idle image is ready if it can start, and no probe of its start or readiness sees through it. */
+static bool is_ready_while_idle(const struct cluster *c, uint8_t node, uint32_t program) {
+    const struct pod_probe *probes = pod_container(pod_options_of(c, node), program)->actions;
+    return !c->node[node].pod.container[program].has_own_command && !probes[POD_STARTUP].given &&
+           !probes[POD_READINESS].given;
+}
+
+/* As podToEndpoint in staging/src/k8s.io/endpointslice/utils.go. */
+struct pod_endpoint pod_endpoint_of(const struct cluster *c, uint8_t node) {
     const struct node *n = &c->node[node];
     const struct pod *pod = &n->pod;
-    uint8_t awaited = pod_awaited_by(c, node);
-    if (!n->runs && awaited != NODE_NONE) return xformat("it waits until %s is ready", node_name(awaited).text);
-    if (n->runs && *pod->init_name) return xformat("its init container %s has not completed", pod->init_name);
-    if (pod->last_stop && (n->runs || !*pod->init_name)) return xformat("it was stopped because %s", pod->last_stop);
-    if (!n->runs || node_is_draining(c, node)) return NULL;
+    if (pod->state == POD_GONE || pod->is_forced || n->completed) return (struct pod_endpoint){0};
+    if (pod->silent_until_ns)
+        return (struct pod_endpoint){true, pod->served_before_silence && host_now_ns(c) < pod->silent_until_ns};
 
-    enum pod_action kind = pod->has_started ? POD_READINESS : POD_STARTUP;
-    if (!pod->probe[kind].failure) return xformat("its %s probe has not succeeded yet", pod_action_names[kind]);
-    return xformat("its %s probe fails: %s", pod_action_names[kind], pod->probe[kind].failure);
+    bool is_idled = pod->state == POD_RUNNING && pod_is_idled(c, node), is_serving = true;
+    EACH_PLACE(i, n->programs)
+        is_serving &= n->runs >> i & 1 ? pod->container[i].run.is_ready : is_idled && is_ready_while_idle(c, node, i);
+    return (struct pod_endpoint){true, is_serving, pod->state == POD_TERMINATING};
+}
+
+/* Returns why the container is not ready, or NULL if it is, or if its last exit or nothing says that. */
+static char *describe_container(const struct cluster *c, uint8_t node, uint8_t program) {
+    const struct node *n = &c->node[node];
+    const struct container *k = &n->pod.container[program];
+    bool runs = n->runs >> program & 1, is_init = !program && *n->pod.init_name;
+    const char *lost = runs ? NULL : why_lost(c, node, program);
+    if (lost) return xstrdup(lost);
+    if (k->run.is_ready || k->is_done) return NULL;
+    if (runs && is_init) return xformat("its init container %s has not completed", n->pod.init_name);
+    if (k->last_stop && !is_init) return xformat("it was stopped because %s", k->last_stop);
+    if (!runs || k->run.stop) return NULL;
+
+    enum pod_action kind = k->run.has_started ? POD_READINESS : POD_STARTUP;
+    const char *failure = k->run.probe[kind].failure;
+    struct program_prefix prefix = program_prefix(n, program);
+    if (!failure) return xformat("its %s%s probe has not succeeded yet", prefix.text, pod_action_names[kind]);
+    return xformat("its %s%s probe fails: %s", prefix.text, pod_action_names[kind], failure);
+}
+
+static char *describe_trouble(const struct cluster *c, uint8_t node) {
+    uint8_t awaited = pod_awaited_by(c, node);
+    if (awaited != NODE_NONE) return xformat("it waits until %s is ready", node_name(awaited).text);
+    char *trouble = NULL;
+    EACH_PLACE(i, c->node[node].programs)
+        if (!trouble) trouble = describe_container(c, node, (uint8_t)i);
+    return trouble;
+}
+
+static bool is_on_probation(const struct cluster *c, uint8_t node, uint32_t program) {
+    const struct node *n = &c->node[node];
+    const struct probe_state *liveness = &n->pod.container[program].run.probe[POD_LIVENESS];
+    bool was_restarted = c->start_ns && n->program[program].started_ns > c->start_ns;
+    bool is_proven = liveness->successes || (!liveness->failures && !was_restarted);
+    return pod_container(pod_options_of(c, node), program)->actions[POD_LIVENESS].given &&
+           (!is_ready(c, node) || !is_proven);
 }
 
 void pod_amend_report(const struct cluster *c, uint8_t node, struct node_report *r) {
-    const struct pod_options *options = pod_options_of(c, node);
-    if (!options) return;
+    if (!pod_options_of(c, node)) return;
     const struct node *n = &c->node[node];
-    bool is_ready = pod_is_ready(c, node);
     r->is_awaited = !r->status.up && !n->completed;
-    r->status.up = is_ready && !service_of_node(&c->target->services, node)->once;
+    r->status.up = is_ready(c, node) && !service_of_node(&c->target->services, node)->once;
     r->has_served &= n->pod.was_ready;
+    EACH_PLACE(i, n->completed ? 0 : n->programs) r->status.on_probation |= is_on_probation(c, node, i);
 
-    const struct probe_state *liveness = &n->pod.probe[POD_LIVENESS];
-    bool was_restarted = c->start_ns && n->program[0].started_ns > c->start_ns;
-    bool is_proven = liveness->successes || (!liveness->failures && !was_restarted);
-    r->status.on_probation = options->actions[POD_LIVENESS].given && !n->completed && (!is_ready || !is_proven);
-
-    char *trouble = is_ready || n->completed ? NULL : describe_trouble(c, node);
+    char *trouble = is_ready(c, node) || n->completed ? NULL : describe_trouble(c, node);
     struct history *h = c->world.caller.history;
     if (trouble) r->status.trouble = history_text(h, history_intern(h, trouble));
     free(trouble);

@@ -12,10 +12,13 @@
 #define BACKOFF_FIRST_NS (100 * NS_PER_MS)
 #define BACKOFF_NS_MAX (60 * NS_PER_S)
 #define BACKOFF_RESET_NS (10 * NS_PER_S)
-/* The kubelet restarts a container at once the first time, and then backs off in the same way. */
+/* The kubelet restarts a container at once the first time, and then backs off in the same way, whatever has ended it
+ * (doBackOff in pkg/kubelet/kuberuntime/kuberuntime_manager.go). */
 #define POD_BACKOFF_SECOND_NS (10 * NS_PER_S)
 #define POD_BACKOFF_NS_MAX (300 * NS_PER_S)
 #define POD_BACKOFF_RESET_NS (600 * NS_PER_S)
+#define JOB_BACKOFF_FIRST_NS (10 * NS_PER_S)
+#define JOB_BACKOFF_NS_MAX (600 * NS_PER_S)
 /* Eight exits take 13 s. A service may need that long if its database's health check passes too early. */
 #define CRASH_LOOP_EXITS 8u
 
@@ -38,6 +41,13 @@ void restart_later(struct cluster *c, uint8_t node, uint8_t program) {
 }
 
 /* The delay must not decide whether a node starts or recovers in time, so it is shorter while such a limit runs. */
+static uint64_t shorten_delay(const struct cluster *c, uint64_t delay_ns) {
+    uint64_t now_ns = host_now_ns(c);
+    if (c->world.roster.recovered_by_ns) return MIN(delay_ns, RESTART_DELAY_NS);
+    if (c->start_ns) return delay_ns;
+    return MIN(delay_ns, MAX(RESTART_DELAY_NS, (MAX(c->start_deadline_ns, now_ns) - now_ns) / 2));
+}
+
 static uint64_t next_backoff_ns(struct cluster *c, struct program_state *p, bool is_pod) {
     uint64_t now_ns = host_now_ns(c);
     if (now_ns - p->started_ns >= (is_pod ? POD_BACKOFF_RESET_NS : BACKOFF_RESET_NS)) p->backoff_ns = 0;
@@ -47,10 +57,12 @@ static uint64_t next_backoff_ns(struct cluster *c, struct program_state *p, bool
         p->backoff_ns = MIN(MAX(2 * p->backoff_ns, POD_BACKOFF_SECOND_NS), POD_BACKOFF_NS_MAX);
     else
         p->backoff_ns = MIN(2 * p->backoff_ns, BACKOFF_NS_MAX);
+    return shorten_delay(c, p->backoff_ns);
+}
 
-    if (c->world.roster.recovered_by_ns) return MIN(p->backoff_ns, RESTART_DELAY_NS);
-    if (c->start_ns) return p->backoff_ns;
-    return MIN(p->backoff_ns, MAX(RESTART_DELAY_NS, (MAX(c->start_deadline_ns, now_ns) - now_ns) / 2));
+void restarts_back_off(struct cluster *c, uint8_t node, uint8_t program) {
+    struct node *n = &c->node[node];
+    n->pod.container[program].backoff_end_ns = host_now_ns(c) + next_backoff_ns(c, &n->program[program], true);
 }
 
 void restarts_on_recovery(struct cluster *c) {
@@ -87,10 +99,36 @@ static void restart_by_policy(struct cluster *c, uint8_t program, const struct n
     struct program_state *p = &c->node[x->node].program[program];
     if (!c->start_ns) p->early_exits++;
     count_alike(p, c->start_ns || may_await_others(c, x->node) ? NULL : x->place.cause);
-    if (p->alike_exits < CRASH_LOOP_EXITS)
-        restart_at(c, x->node, program, host_now_ns(c) + next_backoff_ns(c, p, pod_options_of(c, x->node)));
-    else
+    if (p->alike_exits >= CRASH_LOOP_EXITS) {
         c->node[x->node].failed_to_start = true;
+    } else if (pod_options_of(c, x->node)) {
+        restarts_back_off(c, x->node, program);
+        restart_at(c, x->node, program, c->node[x->node].pod.container[program].backoff_end_ns);
+    } else {
+        restart_at(c, x->node, program, host_now_ns(c) + next_backoff_ns(c, p, false));
+    }
+}
+
+bool job_has_failed(const struct cluster *c, uint8_t node) {
+    const struct pod_options *options = pod_options_of(c, node);
+    return options && c->node[node].pod.failed_runs > options->retries;
+}
+
+/* A Job counts the failures of its containers. Unless the kubelet restarts them, it replaces the whole pod after 10 s,
+ * and doubles that delay each time (pkg/controller/job/job_controller.go). Returns false to leave it to the kubelet. */
+static bool retry_job(struct cluster *c, uint8_t node, uint8_t program) {
+    const struct pod_options *options = pod_options_of(c, node);
+    struct node *n = &c->node[node];
+    if (!options || options->owner != OWNER_JOB || c->start_ns || pod_container(options, program)->is_init)
+        return false;
+    n->pod.failed_runs++;
+    n->failed_to_start = job_has_failed(c, node);
+    if (has_restart_policy(c, node) || n->failed_to_start) return n->failed_to_start;
+
+    uint64_t delay_ns = MIN(JOB_BACKOFF_FIRST_NS << MIN(n->pod.failed_runs - 1, 16), JOB_BACKOFF_NS_MAX);
+    pod_end(c, node);
+    EACH_PLACE(i, n->programs) restart_at(c, node, (uint8_t)i, host_now_ns(c) + shorten_delay(c, delay_ns));
+    return true;
 }
 
 /* After the faults, a program that keeps failing to start in the same way only costs CPU time. But it may wait for
@@ -100,7 +138,10 @@ void restart_after_exit(struct cluster *c, uint8_t program, const struct node_ex
     struct program_state *p = &c->node[x->node].program[program];
     const struct roster *r = &c->world.roster;
     uint64_t now_ns = world_now_ns(&c->world);
-    if (has_restart_policy(c, x->node) && (!x->phase.stopping || x->phase.unhealthy)) {
+    if (retry_job(c, x->node, program)) return;
+    const struct pod_options *pod = pod_options_of(c, x->node);
+    bool restarts = has_restart_policy(c, x->node) || (pod && pod_container(pod, program)->is_init);
+    if (restarts && (!x->phase.stopping || x->phase.unhealthy)) {
         restart_by_policy(c, program, x);
         return;
     }

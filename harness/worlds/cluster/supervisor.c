@@ -97,10 +97,11 @@ static char *describe_exit(struct cluster *c, uint8_t node, uint8_t program, int
                  ordered ? "" : ", which harrow did not send");
     if (!ordered && p.restarts == 1) snprintf(again, sizeof again, ", and again when it was restarted");
     if (!ordered && p.restarts > 1) snprintf(again, sizeof again, ", and again after each of %u restarts", p.restarts);
-    char *summary = n->pod.is_unhealthy ? xformat("was stopped because %s", n->pod.last_stop)
-                    : *n->pod.init_name
+    const struct container *k = &n->pod.container[program];
+    char *summary = k->run.is_unhealthy ? xformat("was stopped because %s", k->last_stop)
+                    : !program && *n->pod.init_name
                         ? xformat("failed in the init container %s, which %s%s", n->pod.init_name, how, again)
-                        : xformat("%s%s%s%s", p.name, program ? " " : "", how, again);
+                        : xformat("%s%s%s", program_prefix(n, program).text, how, again);
     if (headline && !ordered)
         snprintf(n->ended, sizeof n->ended, "%s: %.*s; see %s%s", summary, utf8_prefix(headline, HEADLINE_BYTES_MAX),
                  headline, node_name(node).text, strrchr(log_path, '/'));
@@ -134,7 +135,7 @@ struct node_phase node_phase(const struct cluster *c, uint8_t node, uint8_t prog
                                .stopping = n->program[program].kill_due_ns != 0,
                                .joining = n->id.incarnation && !has_served && !n->has_served && !n->preparing,
                                .leaving = node_is_leaving(c, node),
-                               .unhealthy = n->pod.is_unhealthy};
+                               .unhealthy = n->pod.container[program].run.is_unhealthy};
 }
 
 void node_note_disk(struct cluster *c, uint8_t node, uint64_t time_ns) {
@@ -156,16 +157,25 @@ int node_add_program(struct cluster *c, uint8_t node, const char *name, struct e
 }
 
 uint32_t programs_named(const struct node *n, const char *name) {
-    for (uint32_t i = 1; n->programs >> i; i++)
+    EACH_PLACE(i, *name ? n->programs : 0)
         if (strcmp(n->program[i].name, name) == 0) return 1u << i;
     return *name ? 0 : n->programs;
+}
+
+struct program_prefix program_prefix(const struct node *n, uint8_t program) {
+    struct program_prefix prefix = {""};
+    if (n->programs != 1 && *n->program[program].name)
+        snprintf(prefix.text, sizeof prefix.text, "%s ", n->program[program].name);
+    return prefix;
 }
 
 void node_restart(struct cluster *c, uint8_t node) {
     struct node *n = &c->node[node];
     for (uint8_t i = 0; n->programs >> i; i++) {
+        const struct container *k = &n->pod.container[i];
+        if (!k->is_held && host_now_ns(c) < k->backoff_end_ns) continue; /* the fault has hit another container */
         n->program[i].stays_down = false;
-        n->program[i].backoff_ns = 0;
+        if (!n->pod.number) n->program[i].backoff_ns = 0;
         n->program[i].start_due_ns = host_now_ns(c);
     }
     cluster_set_timer(c, host_now_ns(c), TIMER_START, node);
@@ -179,7 +189,7 @@ static int start_program(struct cluster *c, uint8_t node, uint8_t program, struc
     struct node *n = &c->node[node];
     struct program_state *p = &n->program[program];
     struct stat log;
-    pod_before_start(c, node);
+    if (pod_before_start(c, node, e)) return -1;
     if (((n->must_erase || n->preparing) && node_erase(c, node, e)) || node_set_power(c, node, true, e)) return -1;
     if (faults_fail_start(&c->faults, node, p->name)) return error_set(e, "a start-failure fault is active");
     p->log_start = fstat(c->host->node[node].log[program].fd, &log) == 0 ? (uint64_t)log.st_size : 0;
@@ -197,6 +207,7 @@ static int start_program(struct cluster *c, uint8_t node, uint8_t program, struc
     if (n->target && !n->runs)
         world_log(&c->world, node, "starts with %s", n->target->spec + strlen(c->target->spec) + 1);
     n->runs |= 1u << program;
+    pod_on_started(c, node, program);
     addresses_update_names(c);
     faults_reapply(&c->faults, node);
     return 0;
@@ -211,7 +222,7 @@ static void try_start(struct cluster *c, uint8_t node, uint8_t program) {
     if (start_program(c, node, program, &e) == 0) return;
     char attempt[32] = "";
     if (p->restarts) snprintf(attempt, sizeof attempt, " (attempt %u)", p->restarts);
-    char *text = xformat("%s%sdid not start%s: %s", p->name, program ? " " : "", attempt, e.text);
+    char *text = xformat("%sdid not start%s: %s", program_prefix(n, program).text, attempt, e.text);
     snprintf(n->ended, sizeof n->ended, "%s", text);
     free(text);
     log_node_event(c, node, n->ended);
@@ -244,7 +255,7 @@ void node_on_start_timer(struct cluster *c, uint8_t node) {
     for (uint8_t i = 0; n->programs >> i; i++) {
         const struct program_state *p = &n->program[i];
         if (!((n->programs & ~n->runs) >> i & 1) || p->stays_down || host_now_ns(c) < p->start_due_ns ||
-            faults_on_program(&c->faults, node, p->name).down)
+            faults_on_program(&c->faults, node, p->name).down || !pod_may_start(c, node, i))
             continue;
         if (must_wait(c, node, i)) {
             cluster_set_timer(c, host_now_ns(c) + START_POLL_NS, TIMER_START, node);
@@ -260,8 +271,8 @@ static void mark_stopped(struct cluster *c, uint8_t node, uint8_t program, const
     node_note_disk(c, node, world_now_ns(&c->world));
     c->node[node].runs &= ~(1u << program);
     c->node[node].program[program].kill_due_ns = 0;
+    pod_on_stopped(c, node, program);
     if (c->node[node].runs) return;
-    pod_on_stopped(c, node);
     addresses_update_names(c);
     c->node[node].stalls_when_down = c->world.activity.disks.last[node].syncs_stalled;
     if (c->driver->stopped) c->driver->stopped(c, node);
@@ -294,8 +305,8 @@ static struct node_exit observe_exit(struct cluster *c, uint8_t node, uint8_t pr
     if (c->inside) crashes_name_exit(c, program, crash, &x);
     if (x.phase.unhealthy && !crash && x.subject != SUBJECT_MEMORY) { /* whatever it has logged, the probe ended it */
         strcpy(x.last_line, "it failed a probe");
-        x.place = (struct failure_place){c->node[node].pod.has_started ? "its liveness probe fails"
-                                                                       : "its startup probe fails"};
+        bool has_started = c->node[node].pod.container[program].run.has_started;
+        x.place = (struct failure_place){has_started ? "its liveness probe fails" : "its startup probe fails"};
         x.subject = SUBJECT_OTHER;
     }
     return x;
@@ -318,7 +329,7 @@ void node_on_crash(void *cluster, uint8_t node, uint8_t program, const struct pr
     *x.last_line = 0; /* it does not say why the node is down */
     p->child_crash = x;
     char *text = xformat("a child process (%s)%s%s died of signal %d (%s)%s%.*s; see %s%s", crash->program,
-                         program ? " of " : "", p->name, crash->signal, strsignal(crash->signal),
+                         program ? " of " : "", program ? p->name : "", crash->signal, strsignal(crash->signal),
                          x.place.headline ? ": " : "", HEADLINE_BYTES_MAX, x.place.headline ? x.place.headline : "",
                          node_name(node).text, strrchr(c->host->node[node].log[program].path, '/'));
     make_printable(text);
@@ -327,12 +338,19 @@ void node_on_crash(void *cluster, uint8_t node, uint8_t program, const struct pr
     free(text);
 }
 
-static void complete_job(struct cluster *c, uint8_t node) {
+/* A job with several containers has completed once all have, except for the init containers that keep running. */
+static void complete_job(struct cluster *c, uint8_t node, uint8_t program) {
     struct node *n = &c->node[node];
+    if (n->pod.number && !pod_on_container_done(c, node, program)) {
+        mark_stopped(c, node, program, NULL);
+        return;
+    }
+
     n->completed = true;
     strcpy(n->ended, "has completed: it exited with status 0");
     log_node_event(c, node, n->ended);
-    mark_stopped(c, node, 0, "completed");
+    if (n->runs != 1u << program) nodes_kill(c, 1u << node, n->runs & ~(1u << program));
+    mark_stopped(c, node, program, "completed");
     const struct service *service = service_of_node(&c->target->services, node);
     if (service->once) return;
     if (n->program[0].restarts) {
@@ -367,18 +385,15 @@ void node_on_exit(void *cluster, uint8_t node, uint8_t program, int status) {
         node_restart(c, node);
         return;
     }
-    if (status == 0 && *n->pod.init_name && !ordered) {
-        world_log(&c->world, node, "has completed the init container %s", n->pod.init_name);
-        n->pod.init_done++;
-        n->ended[0] = 0;
-        p->restarts = 0;
+    if (status == 0 && program == 0 && *n->pod.init_name && !ordered) {
+        pod_on_init_done(c, node);
         mark_stopped(c, node, program, NULL);
-        node_restart(c, node);
         return;
     }
     const struct third_party_service *service = third_party_service_of(c->target->file, node);
-    if (status == 0 && program == 0 && !ordered && service && service->may_complete) {
-        complete_job(c, node);
+    bool is_main = n->pod.number ? !pod_container(&service->pod, program)->is_init : program == 0;
+    if (status == 0 && is_main && !ordered && service && service->may_complete) {
+        complete_job(c, node, program);
         return;
     }
     if (report.status.up) p->restarts = 0;
@@ -438,11 +453,15 @@ void node_send_stop_signal(struct cluster *c, uint8_t node, uint8_t program) {
 
 void node_begin_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64_t grace_ns) {
     struct node *n = &c->node[node];
-    for (uint8_t i = 0; n->runs >> i; i++) {
-        struct program_state *p = &n->program[i];
-        if (!((n->runs & programs) >> i & 1) || p->kill_due_ns) continue;
-        p->kill_due_ns = host_now_ns(c) + grace_ns;
-        if (!pod_begin_pre_stop(c, node, grace_ns)) node_send_stop_signal(c, node, i);
+    if (n->pod.number) {
+        pod_begin_stop(c, node, programs, grace_ns);
+        return;
+    }
+
+    EACH_PLACE(i, n->runs & programs) {
+        if (n->program[i].kill_due_ns) continue;
+        n->program[i].kill_due_ns = host_now_ns(c) + grace_ns;
+        node_send_stop_signal(c, node, (uint8_t)i);
     }
 }
 
@@ -453,14 +472,15 @@ void node_end_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64_t
             !(node_still_runs(c, node) >> i & 1))
             continue;
         inside_read(c);
-        world_log(&c->world, node, "%s%sstill ran when the time after SIG%s was over, and was killed", p->name,
-                  i ? " " : "", stop_signal_name(p));
-        if (c->node[node].pod.is_unhealthy) { /* no fault is behind this, so it counts as an exit */
-            c->host->ops->kill(c->host, 1u << node, ALL_PROGRAMS);
+        world_log(&c->world, node, "%sstill ran when the time after SIG%s was over, and was killed",
+                  program_prefix(&c->node[node], i).text, stop_signal_name(p));
+        uint32_t own = c->node[node].programs == 1 ? ALL_PROGRAMS : 1u << i;
+        if (c->node[node].pod.container[i].run.is_unhealthy) { /* no fault is behind this, so it counts as an exit */
+            c->host->ops->kill(c->host, 1u << node, own);
             node_on_exit(c, node, i, W_EXITCODE(SHELL_SIGNAL_BASE + SIGKILL, 0));
-            return;
+            continue;
         }
-        nodes_kill(c, 1u << node, i ? 1u << i : ALL_PROGRAMS);
+        nodes_kill(c, 1u << node, own);
         if (node_has_own_grace(c, node)) node_restart(c, node); /* the fault may have ended already */
     }
 }
@@ -504,6 +524,7 @@ static void interrupt_start(struct cluster *c, uint8_t node, uint64_t waited_ns)
 }
 
 static const char *advice_for_exit(const struct cluster *c, uint8_t node) {
+    if (job_has_failed(c, node)) return ". Its Job has no try left; see backoffLimit";
     if (is_in_crash_loop(c, node)) return ". That happens at each start, so check its set-up";
     if (!c->node[node].exited_with_0) return "";
     return c->target->services.count
@@ -562,7 +583,10 @@ int supervisor_start_all(struct cluster *c, struct error *e) {
     c->start_deadline_ns = wait.began_ns + limit_ns;
     for (uint8_t node = 0; node < c->config.nodes; node++) c->node[node].programs = 1;
     if (c->world.caveats.halted) return 0;
-    for (uint8_t node = 0; node < founders_count(c); node++) restart_at(c, node, 0, c->host->node[node].start_ns);
+    for (uint8_t node = 0; node < founders_count(c); node++) {
+        if (pod_add_containers(c, node, e)) return -1;
+        EACH_PLACE(i, c->node[node].programs) restart_at(c, node, (uint8_t)i, c->host->node[node].start_ns);
+    }
     for (;;) {
         uint8_t node = 0;
         while (node < founders_count(c) && can_begin(c, node)) node++;

@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 
 #include "base/clock.h"
+#include "base/cluster/members.h"
 #include "base/cluster/routes.h"
 
 struct state *state_for_io(lua_State *L) {
@@ -19,6 +20,14 @@ struct state *state_for_io(lua_State *L) {
 
 static const struct host_names *names_of(const struct state *s) {
     return !s->cluster ? NULL : s->cluster->names ? s->cluster->names : s->target->names;
+}
+
+uint8_t state_node_behind(const struct state *s, const char *host) {
+    uint32_t address = 0;
+    inet_pton(AF_INET, host, &address);
+    const struct service_route *r =
+        address ? route_at(names_of(s), address) : routes_search(names_of(s), bytes_str(host)).route;
+    return r && mask_count(r->nodes) == 1 ? (uint8_t)__builtin_ctz(r->nodes) : NODE_NONE;
 }
 
 uint8_t state_node_at(const struct state *s, struct bytes host) {

@@ -24,9 +24,9 @@ struct result { /* of node(), restore() or prepare(), or one of the programs in 
     struct container_mount *mounts;
     bool has_ready, stdin_open;
     struct third_party_text *env, *files;
-    struct result *programs, *init;
+    struct result *programs, *init, *sidecars;
     struct third_party_step *commands;
-    size_t env_count, files_count, programs_count, init_count, commands_count, mounts_count;
+    size_t env_count, files_count, programs_count, init_count, sidecars_count, commands_count, mounts_count;
 };
 
 #define ITEMS(member) SCHEMA_COUNTED_ITEMS(struct result, member)
@@ -114,8 +114,9 @@ static const struct schema_field mount_fields[] = {
 };
 static const struct schema_field mount_item = {.type = SCHEMA_TABLE, .fields = mount_fields};
 
-/*| @type InitContainer
- *| A container that must complete before the main container of [a pod](kubernetes.md#pods) starts.
+/*| @type PodContainer
+ *| An init container or a sidecar of [a pod](kubernetes.md#pods).
+ *| @alias InitContainer
  *| @option name string = required -- its name in messages
  *| @option image string = required -- its image, named like that of a service
  *| @option argv Words -- the program and its arguments
@@ -124,8 +125,10 @@ static const struct schema_field mount_item = {.type = SCHEMA_TABLE, .fields = m
  *| @option user string|integer = the image's User, or root -- `USER` or `USER:GROUP`
  *| @option groups Words -- supplementary groups
  *| @option directory string = the image's WorkingDir -- the working directory
+ *| @option stop_signal string|integer = the image's StopSignal, or SIGTERM -- the signal that stops it
+ *| @option stdin_open boolean = false -- makes standard input an empty pipe that stays open
  *| @option mounts Mount[] -- its own mounts. The containers of a pod share the volumes that have the same name */
-static const struct schema_field init_fields[] = {
+static const struct schema_field container_fields[] = {
     {"name", SCHEMA_STRING, SCHEMA_AT(struct result, name), .required = true},
     {"image", SCHEMA_STRING, SCHEMA_AT(struct result, image), .required = true},
     {"argv", SCHEMA_LIST, ARGV},
@@ -134,10 +137,12 @@ static const struct schema_field init_fields[] = {
     {"user", SCHEMA_TEXT, SCHEMA_AT(struct result, user)},
     {"groups", SCHEMA_LIST, SCHEMA_ITEMS(struct result, groups), .item = &word_item},
     {"directory", SCHEMA_STRING, SCHEMA_AT(struct result, directory)},
+    {"stop_signal", SCHEMA_TEXT, SCHEMA_AT(struct result, stop_signal)},
+    {"stdin_open", SCHEMA_BOOLEAN, SCHEMA_AT(struct result, stdin_open)},
     {"mounts", SCHEMA_LIST, ITEMS(mounts), .item = &mount_item, .high = CONTAINER_MOUNTS_MAX},
     {NULL},
 };
-static const struct schema_field init_item = {.type = SCHEMA_TABLE, .fields = init_fields};
+static const struct schema_field container_item = {.type = SCHEMA_TABLE, .fields = container_fields};
 
 /*| @type ContainerOptions
  *| How a node's program runs. Only `args` and `mounts` need an image.
@@ -170,7 +175,8 @@ static const struct schema_field init_item = {.type = SCHEMA_TABLE, .fields = in
  *|   overwritten, so a node's own changes survive a restart
  *| @option programs NodeProgram[] -- up to 8 [programs](target-file.md#several-programs), instead of `argv` and `env`
  *| @option user string|integer = the image's User, or root -- `USER` or `USER:GROUP`, each a name or a number
- *| @option init InitContainer[] -- the init containers of a pod, in their order
+ *| @option init PodContainer[] -- the init containers of a pod that must complete, in their order
+ *| @option sidecars PodContainer[] -- the further containers of a pod, in the order of `pod.sidecars`
  *| @options ContainerOptions */
 static const struct schema_field node_fields[] = {
     {"argv", SCHEMA_LIST, ARGV},
@@ -178,7 +184,8 @@ static const struct schema_field node_fields[] = {
     {"env", SCHEMA_MAP, ITEMS(env), .item = &text_item},
     {"files", SCHEMA_MAP, ITEMS(files), .item = &text_item},
     {"programs", SCHEMA_LIST, ITEMS(programs), .item = &program_item, .low = 1, .high = THIRD_PARTY_PROGRAMS_MAX},
-    {"init", SCHEMA_LIST, ITEMS(init), .item = &init_item},
+    {"init", SCHEMA_LIST, ITEMS(init), .item = &container_item},
+    {"sidecars", SCHEMA_LIST, ITEMS(sidecars), .item = &container_item},
     {"directory", SCHEMA_STRING, SCHEMA_AT(struct result, directory)},
     {"user", SCHEMA_TEXT, SCHEMA_AT(struct result, user)},
     {"stop_signal", SCHEMA_TEXT, SCHEMA_AT(struct result, stop_signal)},
@@ -308,6 +315,7 @@ static void take_program(const struct schema_reader *r, const struct result *fro
     if (!out->argv) schema_fail(r, NULL, "argv must be a list of the program and its arguments");
     out->name = from->name;
     out->has_ready = from->has_ready;
+    out->has_own_command = from->argv;
     out->env = join_variables(r, from->env, from->env_count);
     qsort(out->env, from->env_count, sizeof *out->env, order_strings);
 }
@@ -420,21 +428,38 @@ static const struct container_image *load_image(const struct third_party_target 
     return image;
 }
 
-static void take_init_containers(const struct schema_reader *r, const struct result *from, uint32_t node,
-                                 struct third_party_command *out) {
-    out->init = arena_alloc(r->memory, from->init_count * sizeof *out->init);
-    for (const struct result *given = from->init; given < from->init + from->init_count; given++) {
+static struct third_party_command *take_containers(const struct schema_reader *r, const char *field,
+                                                   const struct result *given, size_t count, uint32_t node) {
+    struct third_party_command *all = arena_alloc(r->memory, count * sizeof *all);
+    for (size_t i = 0; i < count; i++) {
         struct error why;
         struct schema_reader own = *r;
-        struct third_party_command *one = &out->init[out->init_count++];
-        own.what = keep_text(r, xformat("%s: the init container %s", r->what, given->name));
-        *one = (struct third_party_command){.image = load_image(state_of(r->L)->target, given->image, &why)};
-        if (!*given->name) schema_fail(r, "init", "init: the name of a container cannot be empty");
-        if (!one->image) schema_fail(&own, "init", "%s", why.text);
-        take_program(&own, given, one);
-        check_mounts(&own, given, true);
-        take_surroundings(&own, given, node, one);
+        own.what = keep_text(r, xformat("%s: the container %s", r->what, given[i].name));
+        all[i] = (struct third_party_command){.image = load_image(state_of(r->L)->target, given[i].image, &why)};
+        if (!*given[i].name) schema_fail(r, field, "%s: the name of a container cannot be empty", field);
+        if (!all[i].image) schema_fail(&own, field, "%s", why.text);
+        take_program(&own, &given[i], &all[i]);
+        check_mounts(&own, &given[i], true);
+        take_surroundings(&own, &given[i], node, &all[i]);
     }
+    return all;
+}
+
+static void take_pod(const struct schema_reader *r, const struct result *from, uint32_t node,
+                     struct third_party_command *out) {
+    const struct pod_options *pod = third_party_pod(state_of(r->L)->target, node);
+    bool matches = from->sidecars_count == pod->sidecars_count;
+    for (size_t i = 0; matches && i < pod->sidecars_count; i++) {
+        matches = strcmp(from->sidecars[i].name, pod->sidecars[i].name) == 0;
+        if (pod->sidecars[i].after_init > from->init_count)
+            schema_fail(r, "init", "the after_init of %s exceeds the number of init containers", pod->sidecars[i].name);
+    }
+    if (!matches) schema_fail(r, "sidecars", "sidecars must have the names of `pod.sidecars`, in the same order");
+
+    out->init = take_containers(r, "init", from->init, from->init_count, node);
+    out->init_count = from->init_count;
+    out->programs = take_containers(r, "sidecars", from->sidecars, from->sidecars_count, node);
+    out->programs_count = from->sidecars_count;
 }
 
 struct command_query {
@@ -452,14 +477,15 @@ static int read_command(lua_State *L) {
     schema_read(&r, node_fields, &result);
     bool is_pod = third_party_pod(state_of(L)->target, q->node);
     if (result.init_count && !is_pod) schema_fail(&r, "init", "init containers need a service with the field `pod`");
-    if (result.programs && is_pod) schema_fail(&r, "programs", "a pod has one program; remove `programs`");
+    if (result.sidecars_count && !is_pod) schema_fail(&r, "sidecars", "sidecars need a service with the field `pod`");
+    if (result.programs && is_pod) schema_fail(&r, "programs", "in a pod, write `sidecars` instead of `programs`");
     q->out->image = state_of(L)->cluster->image;
     if (result.programs)
         take_programs(&r, &result, q->out);
     else
         take_program(&r, &result, q->out);
     check_mounts(&r, &result, is_pod);
-    if (result.init_count && q->out->image) take_init_containers(&r, &result, q->node, q->out);
+    if (is_pod && q->out->image) take_pod(&r, &result, q->node, q->out);
     take_surroundings(&r, &result, q->node, q->out);
     for (size_t i = 0; i < result.programs_count; i++) take_surroundings(&r, &result, q->node, &q->out->programs[i]);
     if (q->writes_files) write_missing_files(&r, &result, q->node);
@@ -512,26 +538,28 @@ static char **imagine_cluster(const struct third_party_target *t, const char *sp
     return settings;
 }
 
-/* Gives each init container only the name of its image, as its `name`. */
-static int read_init_images(lua_State *L) {
+/* Gives each init container and sidecar only the name of its image, as its `name`, and lists all in `init`. */
+static int read_pod_images(lua_State *L) {
     const struct command_query *q = lua_touserdata(L, 1);
     if (!third_party_pod(state_of(L)->target, q->node)) return 0;
     struct schema_reader r = call_for_node(L, q->function, q->node, &q->out->memory);
     struct result result = {0};
     r.tolerant = true;
     schema_read(&r, node_fields, &result);
-    q->out->init = arena_alloc(r.memory, result.init_count * sizeof *q->out->init);
+    q->out->init = arena_alloc(r.memory, (result.init_count + result.sidecars_count) * sizeof *q->out->init);
     for (size_t i = 0; i < result.init_count; i++)
         q->out->init[q->out->init_count++] = (struct third_party_command){.name = result.init[i].image};
+    for (size_t i = 0; i < result.sidecars_count; i++)
+        q->out->init[q->out->init_count++] = (struct third_party_command){.name = result.sidecars[i].image};
     return 0;
 }
 
-int third_party_load_init_images(const struct third_party_target *t, const char *spec, struct error *e) {
+int third_party_load_pod_images(const struct third_party_target *t, const char *spec, struct error *e) {
     struct third_party_cluster c;
     struct third_party_command nodes[NODES_MAX] = {0};
     uint32_t size = services_size(&t->services);
     bool failed = false;
-    third_party_settings_free(imagine_cluster(t, spec, size, read_init_images, &c, nodes));
+    third_party_settings_free(imagine_cluster(t, spec, size, read_pod_images, &c, nodes));
     for (uint32_t i = 0; i < size; third_party_command_free(&nodes[i++]))
         for (size_t n = 0; n < nodes[i].init_count && !failed; n++) failed = !load_image(t, nodes[i].init[n].name, e);
     return failed ? -1 : 0;

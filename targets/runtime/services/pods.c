@@ -13,6 +13,7 @@ struct action_table {
 
 #define AT(member) SCHEMA_AT(struct action_table, probe.member)
 #define DAY_S 86400
+#define JOB_RETRIES 6 /* the default of backoffLimit */
 
 /*| @type HttpAction [target-files/service-fields]
  *| A GET request to a pod's own address. It succeeds with a status from 200 to 399. Redirects to a path or to the same
@@ -96,26 +97,76 @@ static void read_hook(const struct schema_reader *r, void *hook) {
     read_action(r, hook_fields, hook);
 }
 
-/*| @type Pod
- *| How the nodes of a service behave [as pods](kubernetes.md#pods).
- *| @option ordered boolean = false -- a pod is created only while all pods before it are ready, as in a StatefulSet
+static void read_name(const struct schema_reader *r, void *name) {
+    if (!is_short_name(*(const char **)name)) schema_fail(r, r->field, "%s must have " SHORT_NAME_RULE, r->name);
+}
+
+/*| @type ContainerLife
+ *| The probes and the hook of one container.
  *| @option startup Probe -- must succeed before the other probes run. If it fails, the container restarts
- *| @option readiness Probe -- decides whether the pod is ready. Without it, a pod is ready once it has started
+ *| @option readiness Probe -- decides whether the container is ready. Without it, it is ready once it has started
  *| @option liveness Probe -- if it fails, the container restarts
  *| @option pre_stop PodAction -- runs before the stop signal, within the grace period. The container then has at least
- *|   2 s more */
+ *|   2 s more
+ *| @type Sidecar
+ *| A further container of a pod. The function `node` returns its program in `sidecars`, and its log is `NAME.log`.
+ *| @option name string = required -- its name in faults and results
+ *| @option after_init integer -- makes it an init container that keeps running. It starts after this many ordinary
+ *|   ones, and the next waits until it has started. It stops after the containers that have started later
+ *| @options ContainerLife */
+#define LIFE_FIELDS(type, actions)                                                                                     \
+    {"startup", SCHEMA_ANY, SCHEMA_AT(type, actions[POD_STARTUP]), .read = read_probe},                                \
+        {"readiness", SCHEMA_ANY, SCHEMA_AT(type, actions[POD_READINESS]), .read = read_probe},                        \
+        {"liveness", SCHEMA_ANY, SCHEMA_AT(type, actions[POD_LIVENESS]), .read = read_probe}, {                        \
+        "pre_stop", SCHEMA_ANY, SCHEMA_AT(type, actions[POD_PRE_STOP]), .read = read_hook                              \
+    }
+static const struct schema_field sidecar_fields[] = {
+    {"name", SCHEMA_STRING, SCHEMA_AT(struct pod_container, name), .required = true, .read = read_name},
+    {"after_init", SCHEMA_INTEGER, SCHEMA_AT(struct pod_container, after_init), .high = INT32_MAX},
+    LIFE_FIELDS(struct pod_container, actions),
+    {NULL},
+};
+
+static void read_sidecar(const struct schema_reader *r, void *container) {
+    ((struct pod_container *)container)->is_init = lua_getfield(r->L, -1, "after_init") != LUA_TNIL;
+}
+
+static const struct schema_field sidecar_item = {.type = SCHEMA_TABLE, .fields = sidecar_fields, .read = read_sidecar};
+
+/*| @type Pod
+ *| How the nodes of a service behave [as pods](kubernetes.md#pods). The probes are those of the first container.
+ *| @option owner "stateful-set"|"replica-set"|"daemon-set"|"job"|"none" = "stateful-set" -- the controller that replaces
+ *|   a pod
+ *| @option ordered boolean = false -- a pod is created only while all pods before it are ready, as in a StatefulSet
+ *| @option retries integer = 6 -- how often a job may fail. Unless it has a `restart` policy, each try is a new pod
+ *| @option name string -- the name of the first container, for faults with `program`
+ *| @option sidecars Sidecar[] -- up to 8 further containers
+ *| @options ContainerLife */
+static const char *const owners[] = {[OWNER_STATEFUL_SET] = "stateful-set",
+                                     [OWNER_REPLICA_SET] = "replica-set",
+                                     [OWNER_DAEMON_SET] = "daemon-set",
+                                     [OWNER_JOB] = "job",
+                                     [OWNER_NONE] = "none",
+                                     NULL};
 static const struct schema_field pod_fields[] = {
+    {"owner", SCHEMA_CHOICE, SCHEMA_AT(struct pod_options, owner), .choices = owners},
     {"ordered", SCHEMA_BOOLEAN, SCHEMA_AT(struct pod_options, is_ordered)},
-    {"startup", SCHEMA_ANY, SCHEMA_AT(struct pod_options, actions[POD_STARTUP]), .read = read_probe},
-    {"readiness", SCHEMA_ANY, SCHEMA_AT(struct pod_options, actions[POD_READINESS]), .read = read_probe},
-    {"liveness", SCHEMA_ANY, SCHEMA_AT(struct pod_options, actions[POD_LIVENESS]), .read = read_probe},
-    {"pre_stop", SCHEMA_ANY, SCHEMA_AT(struct pod_options, actions[POD_PRE_STOP]), .read = read_hook},
+    {"retries", SCHEMA_INTEGER, SCHEMA_AT(struct pod_options, retries), .high = INT32_MAX},
+    {"name", SCHEMA_STRING, SCHEMA_AT(struct pod_options, first.name), .read = read_name},
+    {"sidecars", SCHEMA_LIST, SCHEMA_COUNTED_ITEMS(struct pod_options, sidecars), .item = &sidecar_item,
+     .high = THIRD_PARTY_PROGRAMS_MAX},
+    LIFE_FIELDS(struct pod_options, first.actions),
     {NULL},
 };
 
 void pod_read(const struct schema_reader *r, void *options) {
-    schema_read_value(r, &(struct schema_field){.type = SCHEMA_TABLE, .fields = pod_fields}, options);
-    ((struct pod_options *)options)->given = true;
+    struct pod_options *pod = options;
+    *pod = (struct pod_options){.given = true, .retries = JOB_RETRIES};
+    schema_read_value(r, &(struct schema_field){.type = SCHEMA_TABLE, .fields = pod_fields}, pod);
+    for (uint32_t i = 1; i <= pod->sidecars_count; i++)
+        for (uint32_t other = pod->first.name ? 0 : 1; other < i; other++)
+            if (strcmp(pod_container(pod, other)->name, pod_container(pod, i)->name) == 0)
+                schema_fail(r, r->field, "two containers have the name '%s'", pod_container(pod, i)->name);
 }
 
 const struct pod_options *third_party_pod(const struct third_party_target *t, uint32_t node) {
@@ -123,10 +174,17 @@ const struct pod_options *third_party_pod(const struct third_party_target *t, ui
     return s && s->pod.given ? &s->pod : NULL;
 }
 
+uint32_t third_party_containers_max(const struct third_party_target *t) {
+    uint32_t most = 0;
+    for (size_t i = 0; third_party_service(t, i); i++) {
+        const struct pod_options *pod = &third_party_service(t, i)->pod;
+        if (pod->given && pod->sidecars_count >= most) most = (uint32_t)pod->sidecars_count + 1;
+    }
+    return most;
+}
+
 bool third_party_has_pods(const struct third_party_target *t) {
-    for (size_t i = 0; third_party_service(t, i); i++)
-        if (third_party_service(t, i)->pod.given) return true;
-    return false;
+    return third_party_containers_max(t) > 0;
 }
 
 int pod_action_call(lua_State *L) {
@@ -136,7 +194,8 @@ int pod_action_call(lua_State *L) {
     lua_getfield(L, -1, "run_pod_action");
     lua_pushstring(L, w->call.f);
     state_push_node(L, w->call.node);
-    lua_call(L, 2, 1);
+    lua_pushinteger(L, w->call.program);
+    lua_call(L, 3, 1);
     if (lua_isnil(L, -1))
         w->status = THIRD_PARTY_OK;
     else

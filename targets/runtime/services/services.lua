@@ -167,8 +167,15 @@ local function as_suite(name, given)
   tests.commands = { { command = given.command, name = given.pod and name } } -- that of a pod is often a script
   fields.tests, fields.command, fields.faults, fields.serves = tests, { "sleep", "2147483647" }, false, false
   fields.restart = given.pod and given.restart == "on-failure" and given.restart or nil -- for its init containers
-  fields.pod = given.pod and {} -- its probes are not meant for `sleep`
+  fields.pod = given.pod and { sidecars = given.pod.sidecars } -- its own probes are not meant for `sleep`
   return fields
+end
+
+local function has_probes(pod)
+  for _, container in ipairs { pod, table.unpack(pod.sidecars or {}) } do
+    if container.readiness or container.startup then return true end
+  end
+  return false
 end
 
 local function describe(name, given)
@@ -203,7 +210,7 @@ local function describe(name, given)
   own.may_exit = own.may_exit or given.restart == "always" or given.restart == "on-failure"
   return { name = name, given = given, target = target, file = own, settings = settings,
     count = math.tointeger(given.count) or 1, shipped = type(given.target) == "string",
-    has_ready = (ready or given.pod and (given.pod.readiness or given.pod.startup)) ~= nil,
+    has_ready = ready ~= nil or given.pod ~= nil and has_probes(given.pod),
     is_suite = given.suite and true or false }
 end
 

@@ -1,5 +1,5 @@
 -- For the target files that harrow makes from Kubernetes manifests. What differs between the pods of a workload stands
--- in their description as <pod:name>, <pod:index> or <pod:address>.
+-- in their description as <pod:name>, <pod:node>, <pod:index> or <pod:address>.
 local pod = {}
 
 local function fill(value, facts)
@@ -13,7 +13,8 @@ end
 -- Returns the function `node` of a service. `description` has the form of that function's result.
 function pod.node(description)
   return function(_, node)
-    return fill(description, { name = node.name, index = tostring(node.id - 1), address = node.address })
+    return fill(description, { name = node.pod_name or node.name, node = node.name, index = tostring(node.id - 1),
+      address = node.address })
   end
 end
 

@@ -58,7 +58,7 @@ refusals() {
 
     second=$(deployment && echo $'        - { name: proxy, image: absent, ports: 5 }\n---' &&
         echo '{ apiVersion: db.example/v1, kind: Cluster, metadata: { name: db } }')
-    refuses "what needs a controller or a second container" 'm.yaml:12: .*containers\[1\]: .*without: \[proxy\]' \
+    refuses "what needs a controller, or a wrong sidecar" 'm.yaml:12: .*containers\[1\].ports: ' \
         'm.yaml:14: kind: .*without: \[Cluster\].* m.harrow.yaml' <<<"$second"
     echo 'x-harrow: { without: [Cluster/db], services: { web: { without: [proxy] } } }' >m.harrow.yaml
     loads <<<"$second"

@@ -5,7 +5,7 @@
  *   states.c          collects what the nodes report about their logs
  *   test_commands/    runs the workload `tests`
  *   upkeep.c          runs the tasks of `upkeep`
- * The pool of calls has a slot for each client, then one for each node's changes or two for each pod's actions, and
+ * The pool of calls has a slot for each client, then one for each node's changes or two for each container's actions, and
  * then those of the tasks. */
 #pragma once
 
@@ -36,6 +36,7 @@ struct target_file_nodes {
     char **settings;
     struct third_party_pool *pool;
     struct target_file_members *members; /* NULL if the file cannot change them */
+    uint32_t containers_max;             /* of any pod */
     struct upkeep upkeep;
     struct state_sources states;
     struct test_commands *tests; /* NULL with another workload */

@@ -9,7 +9,7 @@
 _Static_assert(THIRD_PARTY_PROGRAMS_MAX < PROGRAMS_MAX && THIRD_PARTY_NAME_MAX <= PROGRAM_NAME_MAX,
                "programs must fit");
 
-#define POD_SLOTS 2u /* for its readiness probe, and for its other actions, which never overlap */
+#define POD_SLOTS 2u /* for a container's readiness probe, and for its other actions, which never overlap */
 
 static void submit_call(struct cluster *c, uint32_t client, uint64_t token, const struct third_party_call *what) {
     c->host->ops->enter(c->host, regions_client_endpoint(&c->config.regions, c->config.nodes, client));
@@ -21,17 +21,32 @@ static struct third_party_route abandon_call(struct cluster *c, uint32_t client)
     return third_party_abandon(nodes_of(c)->pool, client);
 }
 
-static void start_pod_action(struct cluster *c, uint8_t node, enum pod_action action, uint64_t timeout_ns) {
-    struct third_party_call call = {pod_action_names[action], "", .node = node, .timeout_ns = timeout_ns,
-                                    .is_pod_action = true};
+static uint32_t pod_action_slot(const struct cluster *c, uint8_t node, uint8_t program, enum pod_action action) {
+    return c->config.clients + POD_SLOTS * (node * nodes_of(c)->containers_max + program) + (action == POD_READINESS);
+}
+
+static void start_pod_action(struct cluster *c, uint8_t node, uint8_t program, enum pod_action action,
+                             uint64_t timeout_ns) {
+    struct third_party_call call = {
+        pod_action_names[action], "", .node = node, .timeout_ns = timeout_ns, .is_pod_action = true,
+        .program = program};
     c->host->ops->enter(c->host, OBSERVER_ENDPOINT);
-    third_party_submit(nodes_of(c)->pool, c->config.clients + POD_SLOTS * node + (action == POD_READINESS), action,
-                       &call);
+    third_party_submit(nodes_of(c)->pool, pod_action_slot(c, node, program, action), action, &call);
     c->host->ops->enter(c->host, (uint8_t)c->config.nodes);
 }
 
-static void cancel_pod_actions(struct cluster *c, uint8_t node) {
-    for (uint32_t i = 0; i < POD_SLOTS; i++) abandon_call(c, c->config.clients + POD_SLOTS * node + i);
+static void cancel_pod_action(struct cluster *c, uint8_t node, uint8_t program, enum pod_action action) {
+    abandon_call(c, pod_action_slot(c, node, program, action));
+}
+
+static void on_pod_action_done(struct cluster *c, uint32_t slot, enum pod_action action, const char *failure) {
+    uint32_t container = (slot - c->config.clients) / POD_SLOTS, each = nodes_of(c)->containers_max;
+    uint8_t node = (uint8_t)(container / each), program = (uint8_t)(container % each);
+    if (!(node_still_runs(c, node) >> program & 1)) return;
+    if (action == POD_PRE_STOP)
+        pod_on_hook_done(c, node, program, failure);
+    else
+        probes_on_result(c, node, program, action, failure);
 }
 
 static int open_host(struct cluster *c, host_maker *make_host, struct error *e) {
@@ -58,7 +73,8 @@ static int open_nodes(struct cluster *c, struct error *e) {
         f->members = target_file_members_new();
         c->world.membership = &cluster_membership_ops;
     }
-    uint32_t slots_per_node = f->members ? 1 : third_party_has_pods(f->file) ? POD_SLOTS : 0;
+    f->containers_max = third_party_containers_max(f->file);
+    uint32_t slots_per_node = f->members ? 1 : POD_SLOTS * f->containers_max;
     upkeep_open(c, c->config.clients + slots_per_node * c->config.nodes);
     uint32_t slots = f->upkeep.first_slot + (target_task(t, 0) ? TASKS_MAX : 0);
     h->ops->enter(h, (uint8_t)c->config.nodes); /* where a shared client program runs */
@@ -151,9 +167,11 @@ static int spawn_program(struct cluster *c, uint8_t node, uint8_t program, const
         return error_set(e, "node() must return the same programs at each start");
     if (program) command = &command->programs[program - 1];
     struct pod *pod = &c->node[node].pod;
-    bool is_init = pod->init_done < command->init_count;
+    bool is_init = pod->state == POD_PENDING && pod->init_done < command->init_count;
     if (is_init) command = &command->init[pod->init_done];
-    snprintf(pod->init_name, sizeof pod->init_name, "%s", is_init ? command->name : "");
+    if (!program) snprintf(pod->init_name, sizeof pod->init_name, "%s", is_init ? command->name : "");
+    pod->container[program].has_own_command = command->has_own_command;
+    if (pod->number && !program) tests_on_node_stopped(c, node); /* they ran in this container, whatever still runs */
     struct host_program p = program_of(c, node, command);
     const char **env = inside_follow(c, node, program, p.env);
     states_on_start(c, node);
@@ -167,7 +185,6 @@ static int spawn_program(struct cluster *c, uint8_t node, uint8_t program, const
         error_set(e, "the init container %s: %s", pod->init_name, why.text);
     }
     if (failed || is_init) return failed;
-    if (pod->number) probes_begin(c, node);
     if (world_identity(&c->world, node) != node) poll_twin(c, node);
     third_party_node_started(nodes_of(c)->pool, node);
     if (command->has_ready) third_party_await_program(nodes_of(c)->pool, node, program);
@@ -179,8 +196,8 @@ static int start_node(struct cluster *c, uint8_t node, uint8_t program, struct e
     if (prepare_joining_node(c, nodes_of(c)->file, node, e)) return -1;
     if (c->node[node].preparing) return 0;
     if (node_command(c, nodes_of(c)->file, node, &command, e)) return -1;
-    int failed = program == 0 && command.programs_count ? add_programs(c, node, &command, e)
-                                                        : spawn_program(c, node, program, &command, e);
+    int failed = !command.argv && program == 0 ? add_programs(c, node, &command, e)
+                                               : spawn_program(c, node, program, &command, e);
     third_party_command_free(&command);
     return failed;
 }
@@ -253,8 +270,7 @@ static void on_call_done(void *cluster, uint32_t slot, uint64_t token, enum thir
     else if (slot >= nodes_of(c)->upkeep.first_slot)
         upkeep_on_done(c, slot, status, result, reason, kind);
     else if (!nodes_of(c)->members)
-        pod_on_action_done(c, (uint8_t)((slot - c->config.clients) / POD_SLOTS), (enum pod_action)token,
-                           status == THIRD_PARTY_OK ? NULL : reason);
+        on_pod_action_done(c, slot, (enum pod_action)token, status == THIRD_PARTY_OK ? NULL : reason);
     else
         target_file_members_on_done(c, (uint8_t)(slot - c->config.clients), status, reason, kind);
 }
@@ -310,5 +326,5 @@ const struct driver target_file_driver = {.open_host = open_host,
                                           .finish_tests = tests_finish,
                                           .announce_fault = tests_announce_fault,
                                           .start_pod_action = start_pod_action,
-                                          .cancel_pod_actions = cancel_pod_actions,
+                                          .cancel_pod_action = cancel_pod_action,
                                           .restores_by_command = true};
