@@ -2,6 +2,7 @@
 local core = ...
 local args = core.import("nemesis/arguments.lua")
 local lib = core.import("nemesis/cluster.lua")
+local probes = core.import("nemesis/probes.lua")
 local services = core.import("nemesis/services.lua")
 
 local NEVER = 1e7 -- seconds; no run lasts this long
@@ -31,7 +32,7 @@ local sample_fields = { who = "any", count = "number", percent = "number", round
 --|   has exited, and a pod's container after its back-off. The step does not wait for that
 --| @option rest Range<seconds> = 0 -- the wait after the fault, or after the steps
 --| @option await_ready seconds -- after the rest, wait until the nodes and their services are ready. If that takes
---|   longer than this, the step ends with a note
+--|   longer than this, the step ends, and the run is not valid
 --| @option in_turn boolean = false -- each of the nodes gets the fault and the rest by itself, one after another
 --| @option repeats_for seconds -- the fault repeats until this time has passed. A round that has begun is completed
 --| @option same_nodes boolean = false -- these repetitions keep their nodes. With `in_turn`, each node gets that time
@@ -39,12 +40,14 @@ local sample_fields = { who = "any", count = "number", percent = "number", round
 --| @option overlap boolean = false -- a repetition does not wait for the previous one to end
 --| @option limit seconds = no limit -- the step and all its faults end after this time
 --| @option ends_run boolean = false -- the main phase ends after this step, even if the scenario has time left
+--| @option probes StepProbe[] -- what must hold before, during or after the step, including its rest
+--| @option omitted string[] -- what the step should do, but harrow cannot. The run is then not valid
 --| @option notes string[] -- warnings for the result of the run
 --| @option pods table<string, integer> -- the nodes that names of pods stand for. It is an error if one does not exist
 local step_fields = { parallel = "boolean", fault = "function", on = "table", peers = "table", lasts = "number",
   after_exit = "number", rest = "table", await_ready = "number", in_turn = "boolean", repeats_for = "number",
   same_nodes = "boolean", every = "number", overlap = "boolean", limit = "number", ends_run = "boolean",
-  notes = "table", pods = "table" }
+  probes = "table", omitted = "table", notes = "table", pods = "table" }
 
 local function check_fields(given, types)
   if type(given) ~= "table" then core.fail("steps: expected a table, as in steps { { rest = 1 } }") end
@@ -76,6 +79,8 @@ local function prepare(given, all)
   end
 
   for _, note in ipairs(step.notes or {}) do table.insert(all.notes, note) end
+  for _, text in ipairs(step.omitted or {}) do table.insert(all.omitted, text) end
+  step.probes = step.probes and probes.prepare(step.probes, all.names)
   for name, node in pairs(step.pods or {}) do all.pods[name] = node end
   if step.fault then
     step.shutdowns = 0
@@ -136,7 +141,7 @@ local function await_ready(step, nodes, deadline)
   while unready_node(step, nodes) and not has_passed(deadline) do
     if has_passed(gives_up) then
       core.fallback(("not ready after a wait of %g s, so the step %s ended"):format(step.await_ready, step.name),
-        { unready_node(step, nodes) })
+        { unready_node(step, nodes) }, "omitted")
       return false
     end
     sleep(POLL)
@@ -207,6 +212,7 @@ local function run_parallel(step, deadline)
 end
 
 local function run_once(cluster, step, deadline)
+  local end_probes = step.probes and probes.begin(step.probes)
   if step.fault then
     run_fault(cluster, step, deadline)
   elseif step.parallel then
@@ -215,6 +221,7 @@ local function run_once(cluster, step, deadline)
     for _, child in ipairs(step) do run(cluster, child, deadline) end
   end
   if not step.fault then rest(step, deadline) end
+  if end_probes then end_probes() end
   if step.ends_run then core.end_main_phase() end
 end
 
@@ -255,11 +262,12 @@ end
 --|   { every = 3, lasts = 1, on = { who = "followers", count = 2 }, fault = function(n) return process.kill(n) end },
 --| }
 local function steps(step)
-  local all = { faults = {}, names = {}, notes = {}, pods = {} }
+  local all = { faults = {}, names = {}, notes = {}, omitted = {}, pods = {} }
   step = prepare(step, all)
   return core.inherit(function(cluster)
     check_pods(cluster, all.pods)
     for _, note in ipairs(all.notes) do core.note(note) end
+    for _, text in ipairs(all.omitted) do core.fallback(text, nil, "omitted") end
     for _, name in ipairs(all.names) do core.step(name, false) end
     run(cluster, step, NEVER)
   end, all.faults)

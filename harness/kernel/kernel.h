@@ -120,6 +120,7 @@ struct kernel_program {
     const char *disk;         /* the host's own directory, which must last; NULL: the working directory */
     int output;               /* stdout and stderr; the caller still owns the descriptor */
     const int *streams;       /* stdin, stdout and stderr; NULL selects /dev/null and `output` */
+    bool read_only;           /* see confinement_protect_files */
     const int *control;       /* a descriptor that it inherits as number 3; may be NULL */
     bool is_main, stdin_open; /* as in process_options */
     uint8_t number;    /* below PROGRAMS_MAX; if it is not 0, the descendants are killed when the main process exits */

@@ -31,6 +31,7 @@ static const char *exec_program(const struct kernel *k, uint8_t host, const stru
     sigprocmask(SIG_SETMASK, &none, NULL);
     if (setns(k->network.endpoint[host], CLONE_NEWNET) || confinement_enter(confinement)) return CONFINE_STEP;
     if (chdir(p->directory)) return "chdir";
+    if (p->read_only && confinement_protect_files()) return "making its files read-only";
     if (process_set_descriptors(p->output, p->streams, p->control ? *p->control : -1)) return "descriptors";
     if (p->stdin_open && process_keep_stdin_open()) return "stdin";
     if (p->is_main) confinement_link_output(confinement);

@@ -117,6 +117,7 @@ struct script_loading {                    /* what loading takes and collects */
     json_t *own_params;                    /* those from before anything {} drew its faults, or NULL */
     bool uses_anything;                    /* the scenario has called anything {} or drawn_faults {} */
     struct needs needs;                    /* collects scenario.needs while the text is compiled and run */
+    uint32_t probes;                       /* how many its steps have */
     bool may_expect;                       /* see source_may_expect */
     bool wants_lines;                      /* an error is about a field, whose line only base/lua/lines.h can find */
     bool finds_lines;                      /* this load repeats one that wanted lines */

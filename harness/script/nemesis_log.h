@@ -42,6 +42,7 @@ enum fallback_kind {
     FALLBACK_NO_LEADER, /* harrow knew no leader among the nodes that were meant */
     FALLBACK_BLIND,     /* it did not even know which nodes were meant, so the fault may have tested nothing */
     FALLBACK_ELECTION,  /* all nodes counted as followers, which is worth a word only if none has ever led */
+    FALLBACK_OMITTED,   /* harrow did not perform a part of a step on which the verdict depends */
 };
 
 struct fallback { /* something that harrow guessed or could not do when it selected nodes or applied a fault */

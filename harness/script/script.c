@@ -82,6 +82,7 @@ static void push_core_table(lua_State *L) {
     luaL_setfuncs(L, shape_query_core, 0);
     luaL_setfuncs(L, target_core, 0);
     luaL_setfuncs(L, tasks_core, 0);
+    luaL_setfuncs(L, probes_core, 0);
     luaL_setfuncs(L, experiments_core, 0);
     luaL_setfuncs(L, generators_core, 0);
     luaL_setfuncs(L, schedules_core, 0);

@@ -117,6 +117,7 @@ struct world_config {
     bool extra_reads;          /* the run reads from nodes that are cut off */
     uint32_t extra_clients;    /* how many of `clients`, the last ones, the run has added: equally many for each node */
     uint32_t idle_clients;     /* how many of those, the last ones, start no client program before they are used */
+    uint32_t probes;           /* how many probes of steps may run at the same time */
     struct tests_config tests;
 
     /* The configuration of the nodes. */

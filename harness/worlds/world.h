@@ -224,6 +224,8 @@ struct membership_ops {
     void (*ask)(struct world *w, uint8_t via, const struct member_change *change, uint64_t tag);
 };
 
+#define PROBES_NEED_SERVERS "probes need third-party servers as the target"
+
 struct world_ops {
     void (*free)(struct world *w);
     uint64_t (*now_ns)(const struct world *w);
@@ -265,6 +267,12 @@ struct world_ops {
     bool (*finish_tests)(struct world *w, bool settled);
     /* Only with a sparse suite. Tells that a fault will begin at this time, so that the suite can start before it. */
     void (*announce_fault)(struct world *w, uint64_t time_ns);
+    /* Starts one try of a step's probe, which is given as JSON, and returns its number. Returns -1 with e set if it
+     * cannot run. May be NULL. */
+    int (*start_probe)(struct world *w, const char *probe, uint64_t timeout_ns, struct error *e);
+    /* Returns OP_PENDING while the try runs. Otherwise frees its number, and returns OP_OK, OP_FAIL, or OP_INFO if
+     * harrow could not perform it; the last two with a reason. */
+    enum op_status (*take_probe)(struct world *w, uint32_t number, struct error *reason);
 };
 
 struct roster {               /* what the run has decided about the nodes; a world only reads it */

@@ -123,6 +123,9 @@ pid_t confinement_fork(struct confinement *c);
 const char *confinement_advice(int error); /* the cure if a confinement cannot be created or entered */
 /* Enters the mount, host name and IPC namespaces. */
 int confinement_enter(const struct confinement *c);
+/* Makes all files read-only for the caller and its descendants, except those of the confinement's own /tmp, which
+ * becomes the working directory. Call it after entering. */
+int confinement_protect_files(void);
 /* In a view, makes /proc/1/fd/1 and 2 lead to the caller's output, if Linux allows it. Call it after entering. */
 void confinement_link_output(const struct confinement *c);
 /* Drops all but the harmless capabilities; no exec restores them. Call it as the last privileged step before exec. */

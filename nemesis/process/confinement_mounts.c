@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <sys/mount.h>
@@ -95,6 +96,14 @@ static int change_mount_tree(const char *path, uint64_t set, uint64_t clear, str
 static int remount(const char *path, uint64_t set, uint64_t clear, struct setup_result *r) {
     if (mount(path, path, NULL, MS_BIND | MS_REC, NULL)) return errno == ENOENT ? 0 : record_failure(r, path);
     return change_mount_tree(path, set, clear, r);
+}
+
+/* What the confinement shows of the machine's /tmp is mounted below its own, and so stays read-only. */
+int confinement_protect_files(void) {
+    struct setup_result unused;
+    if (unshare(CLONE_NEWNS) || mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL)) return -1;
+    if (change_mount_tree("/", MS_RDONLY, 0, &unused) || change_mount_flags("/tmp", 0, MS_RDONLY)) return -1;
+    return chdir("/tmp");
 }
 
 struct listing { /* reads a folder without opendir, which allocates memory */

@@ -103,6 +103,7 @@ static enum step exec_program(const struct launch *l) {
     if (o->confinement && confinement_enter(o->confinement)) return STEP_CONFINE;
     if (o->shares && hand_over(l->channel, open_family())) return STEP_CONFINE;
     if (o->directory && chdir(o->directory)) return STEP_DIRECTORY;
+    if (o->read_only && (!o->confinement || confinement_protect_files())) return STEP_CONFINE;
     if (process_set_descriptors(o->output, o->streams, o->pass)) return STEP_OUTPUT;
     if (o->stdin_open && process_keep_stdin_open()) return STEP_OUTPUT;
     if (o->is_main && o->confinement) confinement_link_output(o->confinement);

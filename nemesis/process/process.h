@@ -47,6 +47,7 @@ struct process_options {
     void *ctx;
     bool is_main;    /* it is the first program of its confinement; see confinement_link_output */
     bool stdin_open; /* see process_keep_stdin_open */
+    bool read_only;  /* see confinement_protect_files */
 };
 
 /* Returns the variables of `base` that `more` does not replace, and then those of `more`, which may be NULL. The caller

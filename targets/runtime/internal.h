@@ -95,6 +95,7 @@ struct state {
     bool broken;                   /* a connection failed in the current call; a late answer may still arrive on it */
     bool mistake;                  /* the last error is a bug in the file: it did not come from error() or assert() */
     bool trusts_any_server;        /* HTTPS does not verify certificates, as in the probes of a pod */
+    bool protects_files;           /* its programs cannot change the files of the machine */
     bool polls;                    /* it belongs to a poller, whose errors are quoted in longer messages */
     bool has_shared;               /* cluster.shared is set */
     const char *failure;           /* the last failure code of the current call, or NULL */
@@ -199,6 +200,9 @@ void service_names_read(const struct schema_reader *r, struct third_party_target
 /* pods.c */
 void pod_read(const struct schema_reader *r, void *options);
 int pod_action_call(lua_State *L); /* takes a struct work, and sets its result */
+
+/* step_probe.c */
+int step_probe_call(lua_State *L); /* takes a struct work, and sets its result */
 
 /* routes_field.c. Reads `routes` of the file's table on top of the stack, after its services. */
 void routes_read(const struct schema_reader *r, struct third_party_target *t);

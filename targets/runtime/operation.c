@@ -509,6 +509,10 @@ bool operation_run(struct slot *sl, struct work *w) {
         if (state_protect(&sl->state, pod_action_call, w, &e)) work_fail(w, THIRD_PARTY_FAIL, e.text);
         return true;
     }
+    if (w->call.is_step_probe) {
+        if (state_protect(&sl->state, step_probe_call, w, &e)) work_fail(w, THIRD_PARTY_INFO, e.text);
+        return true;
+    }
     if (w->call.is_upkeep) {
         if (state_protect(&sl->state, run_upkeep, w, &e))
             set_lua_error(&sl->state, w, status_of_failed_task(&sl->state), &e);

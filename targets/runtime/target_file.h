@@ -21,6 +21,7 @@ struct third_party_tool {                 /* a program that a function of the ta
     uint8_t node;                         /* where it runs; NODE_NONE: beside the clients */
     const char *directory;                /* to work in; NULL lets the host choose */
     uint8_t program;                      /* on a node that is a pod: the number of the container in which it runs */
+    bool read_only;                       /* beside the clients: it can write only to their own /tmp */
 };
 #define TOOL_NODE_IS_DOWN "the node is down"
 
@@ -342,6 +343,7 @@ struct third_party_call {
     char traceparent[TRACEPARENT_BYTES]; /* the header of its HTTP requests, or "" */
     bool starts_program; /* in place of an operation: start the client program, and wait until it is ready */
     bool preconnects;    /* in place of an operation: connect to the node */
+    bool is_step_probe;  /* `key` is a probe of a step, as JSON text */
     bool is_upkeep;      /* `f` is a task of `upkeep`; `key` (unless "") and the result are JSON texts */
     bool is_pod_action;  /* `f` is one of pod_action_names */
     uint8_t program;     /* the container of that action */

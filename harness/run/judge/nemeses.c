@@ -127,6 +127,19 @@ static void add_part(struct judgement *j, const char *prefix, const char *name, 
     result_exercise(&j->out, part, done);
 }
 
+static void judge_omissions(struct judgement *j) {
+    const struct nemesis_log *log = &j->facts->nemeses.log;
+    for (size_t i = 0; i < log->fallbacks_count; i++) {
+        const struct fallback *x = &log->fallbacks[i];
+        if (x->kind != FALLBACK_OMITTED) continue;
+        result_exercise(&j->out, "all parts of the experiment", false);
+        if (is_first_miss(j, "a part of the experiment was not performed"))
+            detail_append(&j->out, "%s%s%s", node_names_of(x->nodes).text, x->nodes ? ": " : "", x->text);
+        else
+            result_caveat(&j->out, "%s%s%s", node_names_of(x->nodes).text, x->nodes ? ": " : "", x->text);
+    }
+}
+
 static void judge_steps(struct judgement *j) {
     const struct nemesis_log *log = &j->facts->nemeses.log;
     for (size_t i = 0; i < log->steps_count; i++) {
@@ -331,7 +344,7 @@ static void name_fallbacks(struct judgement *j) {
     const struct nemesis_facts *n = &j->facts->nemeses;
     for (size_t i = 0; i < n->log.fallbacks_count; i++) {
         const struct fallback *x = &n->log.fallbacks[i];
-        if (x->kind == FALLBACK_NO_LEADER && n->leaderless) continue;
+        if (x->kind == FALLBACK_OMITTED || (x->kind == FALLBACK_NO_LEADER && n->leaderless)) continue;
         if (x->kind == FALLBACK_ELECTION && !never_knew_leader(n, x)) continue;
         const char *colon = x->nodes ? ": " : "";
         if (never_saw_leader(n, x) || (x->kind == FALLBACK_NO_LEADER && !n->drawn))
@@ -406,6 +419,7 @@ static void name_unused_faults(struct judgement *j) {
  *|
  *| - Each step was completed. A step is an event of a `timeline`, or an operator's procedure such as a rolling
  *|   restart.
+ *| - harrow performed all of an experiment, including its probes.
  *| - Each kind of fault that started had an effect. Faults with the same name are of one kind.
  *| - Each nemesis that has faults had an effect, completed a step, or asked for a leadership transfer.
  *| - Each node that had a twin had one with an effect. One twin is no evidence for another.
@@ -447,6 +461,7 @@ struct check_result faults_check(const struct facts *f) {
                           .out = check_result_new("faults", VERDICT_UNKNOWN, "%s", "")};
     gather_evidence(&j);
     assert(j.tested <= j.run.started && j.run.started + j.run.skipped == f->history->faults_count);
+    judge_omissions(&j);
     judge_spares(&j);
     judge_steps(&j);
     judge_whole_run(&j);

@@ -3,6 +3,7 @@
 local core = ...
 local containers = core.import("harness/script/experiments/containers.lua")
 local kills = core.import("harness/script/experiments/kills.lua")
+local omissions = core.import("harness/script/experiments/omissions.lua")
 local selectors = core.import("harness/script/experiments/selectors.lua")
 local source = core.import("harness/script/experiments/source.lua")
 local units = core.import("harness/script/experiments/units.lua")
@@ -16,6 +17,12 @@ local operators = {
   In = { "label", has_values = true }, NotIn = { "without_label", has_values = true },
   Exists = { "label" }, DoesNotExist = { "without_label" },
 }
+
+-- Nodes are usually running, so only a selector that excludes those would choose other pods.
+local function check_phases(field, phases)
+  if not phases[1] or core.contains(phases, "Running") then return field:note(ANY_PHASE) end
+  omissions.add(field, "harrow cannot select only the pods that are not running; select them by labels")
+end
 
 local function select_pods(selector)
   local selection, pods, namespaces = selectors.all(selector), {}, {}
@@ -31,7 +38,7 @@ local function select_pods(selector)
   end
 
   selector:refuse_keys("nodes nodeSelectors", "a run has no Kubernetes nodes; select by labels")
-  selector:note_keys("podPhaseSelectors", ANY_PHASE)
+  check_phases(selector:get("podPhaseSelectors"), selector:get("podPhaseSelectors"):texts())
   selection:namespaces(selector:get("namespaces"), selector:get("namespaces"):texts())
   for _, key in ipairs { "labelSelectors", "annotationSelectors" } do
     for _, label in selector:get(key):each("map") do selection:label(label, label.key, { label:text() }) end
@@ -40,7 +47,7 @@ local function select_pods(selector)
   local name, namespace = fields:get("metadata.name"), fields:get("metadata.namespace")
   if name.given then selection:named(name, "pod", { name:text() }) end
   if namespace.given then selection:namespaces(namespace, { namespace:text() }) end
-  fields:note_keys("status.phase", ANY_PHASE)
+  check_phases(fields:get("status.phase"), { fields:get("status.phase"):text("Running") })
   for _, term in selector:get("expressionSelectors"):each("list") do
     local operator = term:get("operator"):choice(operators)
     local values = operator.has_values and term:get("values"):required():texts()
@@ -275,6 +282,11 @@ local function stress(spec)
   local cpu = spec:get("stressors"):get("cpu")
   if not cpu.given then spec:get("stressors"):refuse("expected `cpu`") end
   local busy = cpu:get("workers"):integer(1, 8192) * cpu:get("load"):integer(1, 100, 100)
+  for option in table.concat(cpu:get("options"):texts(), " "):gmatch("%f[^%s\0]%-%S+") do
+    if not (option:find("^%-%-cpu") or option:find("^%-%-timeout")) then
+      omissions.add(cpu:get("options"), "harrow cannot perform the option " .. option .. " of stress-ng; remove it")
+    end
+  end
   cpu:note_keys("options", "harrow does not run stress-ng")
   return source.cpu_stress(cpu, busy, busy)
 end

@@ -2,6 +2,7 @@
 local core = ...
 local args = core.import("nemesis/arguments.lua")
 local document = core.import("harness/script/experiments/document.lua")
+local omissions = core.import("harness/script/experiments/omissions.lua")
 local selectors = core.import("harness/script/experiments/selectors.lua")
 local source = core.import("harness/script/experiments/source.lua")
 local units = core.import("harness/script/experiments/units.lua")
@@ -42,8 +43,11 @@ local function step_of(root, objects)
     root:refuse("this is not an experiment: it has no apiVersion. A Compose file is a --target")
   end
   local group = version:text():match("^[^/]*")
-  if not formats[group] then
+  if group == "argoproj.io" and root:get("kind"):text():find("Workflow") then
+    return core.import("harness/script/experiments/argo.lua").step_of(root, objects, step_of)
+  elseif not formats[group] then
     if root:get("kind"):text():find("Chaos") then version:choice(formats) end
+    omissions.check_skipped(root)
     return root:get("kind"):note("harrow skips this document, which is not an experiment")
   end
 
@@ -72,13 +76,15 @@ local function start_together(steps, notes)
   return steps[2] and steps or steps[1]
 end
 
-local function translate(name, yaml, map, after)
+local function translate(name, yaml, options)
+  local after = options.after
   if type(after) ~= "number" or not (after >= 0 and after < units.TIME_MAX) then
     core.fail("experiment: after: expected a number of seconds from 0")
   end
   local documents, file = document.read(name, yaml)
   local objects, steps = {}, {}
-  selectors.prepare(file, read_map(map))
+  selectors.prepare(file, read_map(options.map))
+  omissions.prepare(file, options.without)
   for _, root in ipairs(documents) do root:attempt(add_objects, objects, root) end
   for _, root in ipairs(objects) do steps[#steps + 1] = root:attempt(step_of, root, objects) end
   document.stop_if_refused(file, selectors.advice(file))
@@ -99,7 +105,8 @@ local function translate(name, yaml, map, after)
   if unused[1] then
     notes[#notes + 1] = name .. " does not use these keys of the map: " .. table.concat(unused, ", ")
   end
-  return { { rest = after }, start_together(steps, notes), notes = notes,
+  local omitted = omissions.of(file, notes)
+  return { { rest = after }, start_together(steps, notes), notes = notes, omitted = omitted,
     pods = next(file.pods) and source.map(file.pods) }
 end
 
@@ -116,6 +123,7 @@ local function length_of(step, is_limited)
   length = length + (type(step.rest) == "table" and step.rest[2] or step.rest or 0) + (step.await_ready or 0)
   local turns, repeats = step.in_turn and (step.turns or DEFAULT_NODES) or 1, step.repeats_for or 0
   length = step.same_nodes and (length + repeats) * turns or length * turns + repeats
+  length = length + (step.probe_time or 0)
   if step.every then length = math.max(endless, length + (step.every <= PERIOD_MAX and step.every or 0)) end
   return math.min(length, step.limit or length)
 end
@@ -147,11 +155,11 @@ local function default_workload()
 end
 
 local function scenario_text(name, yaml, only_printed)
-  local step = translate(name, yaml, {}, param("after", CALM))
+  local step = translate(name, yaml, { map = {}, without = {}, after = param("after", CALM) })
   local workload = default_workload() or only_printed and "register {} --[[ the target lacks it; replace it ]]"
     or core.fail("harrow has no workload for this target; give it `tests`, or call experiment() in a scenario")
   local time = math.ceil(math.min(length_of(step) + highest(step, "lingers") + CALM, units.TIME_MAX))
-  if highest(step, "await_ready") > 0 then -- the nodes decide how much of that time the experiment takes
+  if highest(step, "await_ready") + highest(step, "probe_time") > 0 then -- the nodes decide how long it takes
     step[#step + 1] = { rest = CALM, ends_run = true }
   end
   return ("return {\n  time = %d, min_ops = 1,\n  workload = %s,\n  nemesis = steps %s,\n}\n")
@@ -183,19 +191,21 @@ end
 --|
 --| If you give the file in place of a scenario, `--set after=SECONDS` moves the start. The run ends 5 s after the
 --| experiment. One without an end gets 60 s, and a Schedule at least two rounds if its period is at most 5 minutes.
---| `--time` changes that. With Litmus's kills, which wait for the pods, `--time` is only an upper limit.
+--| `--time` changes that. With Litmus's kills and probes, which wait for the pods, `--time` is only an upper limit.
 --| @arg file string -- a literal path in the scenario's directory or below. As with `require`, a stored run has a copy
 --| @option map table<string, string|integer> -- the nodes that selectors stand for
+--| @option without string[] -- the probes, steps of Argo and other objects to leave out, by name.
+--|   `--set without=NAME,NAME` adds to them
 --| @option after seconds = 5 -- when the experiment starts
 --| @example nemesis = experiment("kill-leader.yaml", { map = { ["role=leader"] = "leader" }, after = 1 })
 local function experiment(file, options)
-  options = args.options_of("experiment", options, { map = {}, after = CALM })
+  options = args.options_of("experiment", options, { map = {}, without = {}, after = CALM })
   local yaml = type(file) == "string" and core.bundled_file(file)
   if not yaml then
     core.fail("experiment: cannot find " .. tostring(file) .. "; name a YAML or JSON file in the scenario's directory "
       .. 'or below, in quotes, as in experiment("chaos/delay.yaml")')
   end
-  local step = translate(file, yaml, options.map, options.after)
+  local step = translate(file, yaml, options)
   return core.run_translation(file, "return steps " .. source.step(step, ""))
 end
 

@@ -5,6 +5,9 @@
  *   chaos_mesh.lua           a row for each kind and action; workflow.lua has Schedule and Workflow
  *   litmus.lua               a row for each experiment
  *   litmus_targets.lua       the pods of such an experiment
+ *   litmus_probes.lua        its probes
+ *   argo.lua                 the workflows of Argo that contain engines of Litmus
+ *   omissions.lua            the parts of a file that harrow cannot perform, or that the user leaves out
  *   selectors.lua, units.lua what both formats share; kills.lua has their ways to stop a pod
  *   source.lua               writes calls and steps as Lua text
  *   experiment.lua           joins the documents of a file into a call of steps {}, or into a whole scenario

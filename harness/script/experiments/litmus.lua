@@ -3,6 +3,8 @@
 -- litmus-go. They apply where neither the engine nor the ChaosExperiment sets a variable.
 local core = ...
 local kills = core.import("harness/script/experiments/kills.lua")
+local omissions = core.import("harness/script/experiments/omissions.lua")
+local probes = core.import("harness/script/experiments/litmus_probes.lua")
 local targets = core.import("harness/script/experiments/litmus_targets.lua")
 local selectors = core.import("harness/script/experiments/selectors.lua")
 local source = core.import("harness/script/experiments/source.lua")
@@ -10,6 +12,7 @@ local units = core.import("harness/script/experiments/units.lua")
 local call, nodes, peers = source.call, source.nodes, source.peers
 
 local STATUS_TIMEOUT = 180 -- seconds for which Litmus waits until the pods are ready
+local STOCK_HOG = "md5sum /dev/zero"
 local OWN_PODS = "it concerns the pods of Litmus, which harrow does not run"
 local OWN_VARIABLES = "LIB LIB_IMAGE LIB_IMAGE_PULL_POLICY TC_IMAGE CONTAINER_RUNTIME SOCKET_PATH PROXY_PORT "
   .. "INSTANCE_ID SET_HELPER_DATA STATUS_CHECK_DELAY STATUS_CHECK_TIMEOUT DEFAULT_HEALTH_CHECK CONTAINER_API_TIMEOUT "
@@ -53,6 +56,10 @@ end
 
 -- CPU_CORES=0 means a worker for each CPU.
 local function cpu_hog(env, _, name)
+  local command = env:get("CHAOS_INJECT_COMMAND")
+  if name:text() == "pod-cpu-hog-exec" and command:text(STOCK_HOG) ~= STOCK_HOG then
+    omissions.add(command, "harrow does not run CHAOS_INJECT_COMMAND; remove it to only slow the node down")
+  end
   local cores, most_cores = env:get("CPU_CORES"):range(0, 8192, 0)
   local load, most_load = env:get("CPU_LOAD"):range(0, 100, 100)
   return source.cpu_stress(name, math.max(1, math.max(1, cores) * load // 1),
@@ -154,12 +161,19 @@ local function http_status(env)
     codes[i] = tonumber(code:match("^[2-5]%d%d$") or field:refuse("expected a status"))
   end
   if not codes[1] then codes = ANY_STATUS end
+  if env:get("MODIFY_RESPONSE_BODY"):text("true"):lower() == "true" then
+    omissions.add(env:get("RESPONSE_BODY"), "harrow cannot send RESPONSE_BODY; remove it to change only the status")
+  end
   env:note_keys("MODIFY_RESPONSE_BODY RESPONSE_BODY CONTENT_TYPE CONTENT_ENCODING", "harrow sends its own body")
   return http("http_error", env, { status = codes[2] and call("choose", codes) or codes[1] })
 end
 
+-- During a wait of a second or more, the timeouts of clients would expire first.
 local function http_reset(env)
-  if milliseconds(env:get("RESET_TIMEOUT"), 0) > 0 then env:get("RESET_TIMEOUT"):note("harrow resets at once") end
+  local field = env:get("RESET_TIMEOUT")
+  local wait = milliseconds(field, 0)
+  if wait >= 1 then omissions.add(field, "harrow cannot wait before a reset; remove RESET_TIMEOUT to reset at once") end
+  if wait > 0 and wait < 1 then field:note("harrow resets at once") end
   return http("http_abort", env, {})
 end
 
@@ -227,7 +241,6 @@ local function experiment_step(engine, item, objects)
   local row, components = name:choice(experiments), spec:get("components")
   local env, timeouts = components:get("env"):variables(), components:get("statusCheckTimeouts")
   add_defaults(env, name, row, objects)
-  spec:note_keys("probe", "harrow does not run probes; its own checks and the target's tests give the verdict")
   spec:note_keys("rank", "the experiments run in the order of the file")
   components:note_keys("nodeSelector tolerations resources configMaps secrets experimentImage "
     .. "experimentImagePullSecrets experimentAnnotations", OWN_PODS)
@@ -238,12 +251,14 @@ local function experiment_step(engine, item, objects)
   local step = { lasts = env:get("TOTAL_CHAOS_DURATION"):integer(1, units.TIME_MAX, row[2]),
     in_turn = not row.at_once and is_serial(env:get("SEQUENCE")),
     status_timeout = timeout > 0 and timeout or STATUS_TIMEOUT }
+  local duration = step.lasts
   step.on, step.turns = engine:get("selectors"):attempt(targets.sample_of, engine, env)
   step.on = step.on or { who = "all" }
   step.fault = row[1](env, step, name)
   local ramp = env:get("RAMP_TIME"):integer(0, units.TIME_MAX, 0)
   check_variables(env)
-  return ramp > 0 and { { rest = ramp }, step, rest = ramp } or step
+  return probes.add(ramp > 0 and { { rest = ramp }, step, rest = ramp } or step,
+    { step = step, duration = duration, engine = engine, spec = spec, env = env })
 end
 
 -- `objects` are all documents of the file.
@@ -256,10 +271,12 @@ local function step_of(document, objects)
 
   local spec, step = document:get("spec"), {}
   spec:note_keys("chaosServiceAccount jobCleanUpPolicy components annotationCheck monitoring auxiliaryAppInfo "
-    .. "defaultHealthCheck terminationGracePeriodSeconds", OWN_PODS)
+    .. "terminationGracePeriodSeconds", OWN_PODS)
+  spec:note_keys("defaultHealthCheck", "harrow always checks that the nodes recover")
   if spec:get("engineState"):choice({ active = false, stop = true }, "active") then
     spec:get("engineState"):note("harrow runs the experiment although it is stopped")
   end
+  probes.check_references(document)
   for i, item in spec:get("experiments"):each("list") do
     step[i] = item:attempt(experiment_step, spec, item, objects) or {}
   end

@@ -57,10 +57,10 @@ function source.step(step, indent)
       step.fault.code)
   end
   for _, child in ipairs(step) do lines[#lines + 1] = source.step(child, inner) end
-  if step.notes and step.notes[1] then
-    local notes = {}
-    for i, note in ipairs(step.notes) do notes[i] = inner .. "  " .. text_of(note) .. ",\n" end
-    lines[#lines + 1] = "notes = {\n" .. table.concat(notes) .. inner .. "}"
+  for _, key in ipairs { "probes", "omitted", "notes" } do
+    local items = {}
+    for i, item in ipairs(step[key] or {}) do items[i] = inner .. "  " .. text_of(item) .. ",\n" end
+    if items[1] then lines[#lines + 1] = key .. " = {\n" .. table.concat(items) .. inner .. "}" end
   end
   return "{\n" .. inner .. table.concat(lines, ",\n" .. inner) .. ",\n" .. indent .. "}"
 end

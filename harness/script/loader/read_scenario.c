@@ -299,6 +299,7 @@ void scenario_read(lua_State *L) {
     out->min_ops = 500;
     out->doc = "";
     out->world = *script_default_world();
+    out->world.probes = s->load.probes;
     int table = lua_gettop(L);
     params_override_settings(L, table);
     drawn_faults_apply(L, table);

@@ -92,8 +92,8 @@ void script_note_fallback(struct script *s, struct fallback fallback) {
             all->fallbacks[i].among |= fallback.among;
             return;
         }
-        if (i + 1 == FALLBACKS_MAX && fallback.kind != FALLBACK_BLIND && !fallback.among)
-            fallback = (struct fallback){"there are more such notes"};
+        bool decides = fallback.kind == FALLBACK_BLIND || fallback.kind == FALLBACK_OMITTED || fallback.among;
+        if (i + 1 == FALLBACKS_MAX && !decides) fallback = (struct fallback){"there are more such notes"};
     }
     fallback.text = script_keep(s, fallback.text);
     ARRAY_ROOM(all->fallbacks, all->fallbacks_count, s->log.fallbacks_capacity);

@@ -6,7 +6,7 @@
 
 extern const luaL_Reg nemesis_globals[];
 /* The table `core`, which only library modules receive, has these functions and those that core_open adds to it. */
-extern const luaL_Reg nemesis_core[], generators_core[], schedules_core[], tasks_core[];
+extern const luaL_Reg nemesis_core[], generators_core[], schedules_core[], tasks_core[], probes_core[];
 void core_open(lua_State *L);
 
 uint32_t core_nodes_field(struct fields *f); /* reads the field `nodes` as a mask */

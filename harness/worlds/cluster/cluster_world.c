@@ -240,6 +240,15 @@ static void announce_fault(struct world *w, uint64_t time_ns) {
     cluster_of(w)->driver->announce_fault(cluster_of(w), time_ns);
 }
 
+static int start_probe(struct world *w, const char *probe, uint64_t timeout_ns, struct error *e) {
+    struct cluster *c = cluster_of(w);
+    return c->driver->start_probe ? c->driver->start_probe(c, probe, timeout_ns, e) : error_set(e, PROBES_NEED_SERVERS);
+}
+
+static enum op_status take_probe(struct world *w, uint32_t number, struct error *reason) {
+    return cluster_of(w)->driver->take_probe(cluster_of(w), number, reason);
+}
+
 static bool finish_tests(struct world *w, bool settled) {
     return cluster_of(w)->driver->finish_tests(cluster_of(w), settled);
 }
@@ -289,6 +298,8 @@ static const struct world_ops cluster_ops = {
     .reseed = reseed,
     .finish_tests = finish_tests,
     .announce_fault = announce_fault,
+    .start_probe = start_probe,
+    .take_probe = take_probe,
 };
 
 int cluster_open_host(struct cluster *c, host_maker *make_host, struct error *e) {

@@ -79,6 +79,9 @@ struct driver { /* how the cluster talks to the nodes of a target */
      * target that has such tasks. */
     int (*start_upkeep)(struct cluster *c, const struct fault_spec *spec, struct error *e);
     struct fault_evidence (*count_upkeep)(const struct cluster *c, const char *name, uint8_t node, bool at_end);
+    /* These implement those of world_ops. Both may be NULL. */
+    int (*start_probe)(struct cluster *c, const char *probe, uint64_t timeout_ns, struct error *e);
+    enum op_status (*take_probe)(struct cluster *c, uint32_t number, struct error *reason);
     /* For the workload `tests`. The first runs what comes before time 0; the last two implement those of world_ops. */
     int (*begin_tests)(struct cluster *c, struct error *e);
     void (*on_tests_timer)(struct cluster *c);

@@ -57,6 +57,7 @@ static int make_stream(int stream, int pair[2]) {
 static int start_child(struct child_process *r, struct third_party_tool tool, struct error *e) {
     const struct third_party_cluster *c = r->state->cluster;
     if (c->twin && (tool.node == NODE_NONE || tool.node == c->original)) tool.node = c->twin;
+    tool.read_only = r->state->protects_files;
 
     int child_ends[3] = {-1, -1, -1}, made = 0, failed = -1;
     for (int pair[2]; made < 3 && make_stream(made, pair) == 0; made++) {

@@ -254,7 +254,7 @@ END
     faults_are "a pod has its own grace period, whatever the interval is" '1-5:1 11-15:1'
     sed -i 's/components: {/&statusCheckTimeouts: {timeout: 3}, /' e.yaml
     faults_are "Litmus gives up at its timeout" '1-5:1'
-    expect_run "and the result says so" 0 'db-.: not ready after a wait of 3 s'
+    expect_run "and the run is not valid" 2 'db-.: not ready after a wait of 3 s'
     mesh PodChaos "$db, action: pod-kill, gracePeriod: 30"
     faults_are "a pod restarts once it has exited" '1-5:1 1-5:1'
 }

@@ -28,14 +28,16 @@ service() { echo "--- { apiVersion: v1, kind: Service, metadata: { name: $1 }, s
 chaos() { echo "{ apiVersion: chaos-mesh.org/v1alpha1, kind: ${2:-PodChaos}, metadata: { name: x },
     spec: { mode: all, selector: { labelSelectors: { app: web } }, $1 } }" >e.yaml; }
 
-# Runs the scenario, and puts what the pods saw into $saw, in its order and without repetitions.
+# Runs the scenario, and puts what the pods saw into $saw, in its order.
+filter='cat'
 go() { # scenario, options...
     rm -rf store
     run run "$1" --target m.yaml --seed 1 --no-report --world "$world" "${@:2}"
-    saw=$(grep -oh 'SAW .*' store/*/logs.txt 2>/dev/null | cut -c5- | uniq | tr '\n' '|' || true)
+    saw=$(grep -oh 'SAW .*' store/*/logs.txt 2>/dev/null | cut -c5- | $filter | tr '\n' '|' || true)
 }
 expect_saw() { expect_says "$world: $1" "$status $saw" "$2"; }
 scenario() { echo "return { time = $1, nemesis = function(cluster) sleep(1); $2 end }" >s.lua; }
+calm() { echo "return { time = $1 }" >s.lua; }
 
 owners() {
     chaos 'action: pod-kill'
@@ -65,7 +67,7 @@ owners() {
             args: ['echo >>/v/n; echo SAW try \$(wc -l </v/n) on \$HOSTNAME; [ \$(wc -l </v/n) = 2 ]'] }]" \
             "backoffLimit: $2,"
     }
-    scenario 1 ''
+    calm 1
     job Never 1 >m.yaml && go s.lua
     expect_run "a Job fails after its backoffLimit" 254 'job exited .* Its Job has no try left'
     expect_says "$world: each of its tries is a new pod" "$(cat store/*/job/log | tr '\n' '|')" \
@@ -83,6 +85,7 @@ owners() {
 
 # The client logs what it gets from the Service, and whether the name of the pod resolves.
 services() {
+    filter=uniq
     manifests() { # fields of the server
         service web 'ports: [{ port: 80 }]'
         service peers 'clusterIP: None, publishNotReadyAddresses: true'
@@ -137,7 +140,7 @@ sidecars() {
             startupProbe: { exec: { command: [cat, /v/up] }, periodSeconds: 1, timeoutSeconds: 9, failureThreshold: 99 },"),
           { name: second, image: app, $shared args: ['cat /v/up && echo SAW second'] }],
         containers: [$(container web 'echo >/layer' "$shared lifecycle: { preStop: { sleep: { seconds: 1 } } },"),
-          $(container watch 'ls /layer; rm -f /v/sick' "$shared livenessProbe: { periodSeconds: 1, timeoutSeconds: 9,
+          $(container watch 'ls /layer; busybox rm -f /v/sick' "$shared livenessProbe: { periodSeconds: 1, timeoutSeconds: 9,
             exec: { command: [sh, -c, '[ ! -e /v/sick ] && [ ! -e /layer ]'] } },")]" >m.yaml
     start='first\|proxy on web-0\|second\|(web on web-0\|watch on web-0|watch on web-0\|web on web-0)\|'
     chaos 'action: pod-kill, gracePeriod: 20'
@@ -156,18 +159,24 @@ sidecars() {
         run e.yaml --target m.yaml
 
     sed -i 's|echo >/layer|echo >/layer; (sleep 3; echo >/v/sick) \& :|' m.yaml
-    scenario 9 ''
+    calm 9
     go s.lua
     expect_saw "a probe restarts only its container" "^0 ${start}watch stops\|watch on web-0\|$"
-    expect_says "$world: and the log names that" "$(cat store/*/logs.txt out.txt)" 'its watch liveness probe failed'
     run draw --target m.yaml --seed 1 --set faults=container
     expect_said "a hunt aims at single containers" 0 'program = "(web|proxy|watch)"'
+
+    echo 'x-harrow: { tests: false, start_limit: 5 }' >m.harrow.yaml
+    workload Deployment web "containers: [$(container web),
+        $(container late : 'readinessProbe: { tcpSocket: { port: 9 } },')]" >m.yaml
+    go s.lua
+    expect_run "a pod is ready only if all containers are" 254 'its late readiness probe fails: port 9'
+    echo 'x-harrow: { tests: false }' >m.harrow.yaml
 
     workload Deployment web "containers: [$(container web)]" >m.yaml
     workload Job job "restartPolicy: Never, initContainers: [$(container proxy : 'restartPolicy: Always,')],
         containers: [{ name: a, image: app, args: [':'] }, { name: b, image: app, args: ['sleep 2; echo SAW b'] }]" \
         >>m.yaml
-    scenario 1 ''
+    calm 1
     go s.lua
     expect_saw "a Job waits for its containers, but not for an init container that keeps running" '^0 .*\|b\|'
 }

@@ -3,10 +3,11 @@
  *   change_members.c  changes the members
  *   prepare.c         runs the commands of `prepare`, and caches their results
  *   states.c          collects what the nodes report about their logs
+ *   step_probes.c     runs the probes of steps, such as those of Litmus
  *   test_commands/    runs the workload `tests`
  *   upkeep.c          runs the tasks of `upkeep`
- * The pool of calls has a slot for each client, then one for each node's changes or two for each container's actions, and
- * then those of the tasks. */
+ * The pool of calls has a slot for each client, then one for each node's changes or two for each container's actions,
+ * and then those of the tasks and of the probes of steps. */
 #pragma once
 
 #include "harness/worlds/cluster/internal.h"
@@ -24,6 +25,15 @@ struct upkeep {
     struct fault_evidence (*counts)[NODES_MAX]; /* by task of the file; `affected` lacks the tasks that still run */
 };
 
+struct step_probes {
+    uint32_t first_slot; /* of the pool */
+    struct probe_try {
+        bool is_used;
+        enum op_status status;
+        struct error reason;
+    } * tries; /* config.probes of them */
+};
+
 struct state_sources {                              /* each array has an item for each node */
     uint32_t lives[NODES_MAX], restores[NODES_MAX]; /* its starts, and roster.restores at the last one */
     uint32_t cut_lines[NODES_MAX];
@@ -38,6 +48,7 @@ struct target_file_nodes {
     struct target_file_members *members; /* NULL if the file cannot change them */
     uint32_t containers_max;             /* of any pod */
     struct upkeep upkeep;
+    struct step_probes probes;
     struct state_sources states;
     struct test_commands *tests; /* NULL with another workload */
 };
@@ -69,6 +80,12 @@ void target_file_members_free(struct target_file_members *m);
 void target_file_members_on_done(struct cluster *c, uint8_t via, enum third_party_status status, const char *reason,
                                  enum error_kind kind);
 void target_file_members_on_timer(struct cluster *c); /* handles the TIMER_CLIENT after that of the last client */
+
+/* step_probes.c */
+void step_probes_open(struct cluster *c, uint32_t first_slot);
+int step_probes_start(struct cluster *c, const char *probe, uint64_t timeout_ns, struct error *e);
+enum op_status step_probes_take(struct cluster *c, uint32_t number, struct error *reason);
+void step_probes_on_done(struct cluster *c, uint32_t slot, enum third_party_status status, const char *reason);
 
 /* upkeep.c */
 void upkeep_open(struct cluster *c, uint32_t first_slot);

@@ -77,6 +77,8 @@ static int open_nodes(struct cluster *c, struct error *e) {
     uint32_t slots_per_node = f->members ? 1 : POD_SLOTS * f->containers_max;
     upkeep_open(c, c->config.clients + slots_per_node * c->config.nodes);
     uint32_t slots = f->upkeep.first_slot + (target_task(t, 0) ? TASKS_MAX : 0);
+    step_probes_open(c, slots);
+    slots += c->config.probes;
     h->ops->enter(h, (uint8_t)c->config.nodes); /* where a shared client program runs */
     if (!(f->pool = third_party_pool_new(f->file, &h->layout, slots, e))) return -1;
     cluster_clients_open(c);
@@ -97,6 +99,7 @@ static void close_nodes(struct cluster *c) {
     third_party_free(f->file);
     free(c->world.tasks.list);
     free(f->upkeep.counts);
+    free(f->probes.tries);
     free(c->world.activity.clients.list);
     free(c->world.activity.states.list);
     free(c->world.activity.states.peers);
@@ -267,6 +270,8 @@ static void on_call_done(void *cluster, uint32_t slot, uint64_t token, enum thir
     struct cluster *c = cluster;
     if (slot < c->config.clients)
         cluster_clients_on_done(c, slot, token, status, result, reason, kind, route);
+    else if (slot >= nodes_of(c)->probes.first_slot)
+        step_probes_on_done(c, slot, status, reason);
     else if (slot >= nodes_of(c)->upkeep.first_slot)
         upkeep_on_done(c, slot, status, result, reason, kind);
     else if (!nodes_of(c)->members)
@@ -310,6 +315,8 @@ const struct driver target_file_driver = {.open_host = open_host,
                                           .digest = read_digest,
                                           .start_upkeep = upkeep_start,
                                           .count_upkeep = upkeep_count,
+                                          .start_probe = step_probes_start,
+                                          .take_probe = step_probes_take,
                                           .start_clients = cluster_clients_start,
                                           .submit = cluster_clients_submit,
                                           .call = submit_call,

@@ -446,6 +446,7 @@ static int local_spawn_command(void *local, const struct third_party_tool *tool,
                                 .pass = -1,
                                 .confinement = c ? c->confinement : h->confinement[l->nodes]};
     if (tool->directory) o.directory = tool->directory;
+    o.read_only = tool->read_only;
     pid_t pid = complete_options(l, c, &o, e) ? -1 : process_spawn(&o, e);
     if (pid > 0) programs_add_name(&h->programs, tool->argv[0]);
     free_options(&o);

@@ -283,6 +283,7 @@ int simulated_run_command(void *simulated, const struct third_party_tool *tool, 
                                .number = tool->program,
                                .container = tool->program};
     if (tool->directory) p.directory = tool->directory;
+    p.read_only = tool->read_only;
     int program = complete_program(h, c, &p, e)
                       ? -1
                       : kernel_start_tool(s->kernel, on_node ? node : stacks_endpoint(s->stacks), &p, status, e);
