@@ -1,11 +1,13 @@
 -- What harrow does with each key of the Compose specification, in the form that `docker compose config` gives it.
--- A row either has the `type` of a supported key, or is `ignored`, or is `refused` with a reason. `unless` lists values
--- that ask for nothing. A key without a row is refused, so a later version of Compose cannot add one unnoticed.
+-- base/lua/reader.lua explains the rows. A key without a row is refused, so a later version of Compose cannot add one
+-- unnoticed.
+local core = ...
 local text, number, boolean, any = { type = "text" }, { type = "number" }, { type = "boolean" }, {}
 local function list(item) return { type = "list", item = item } end
 local function map(item) return { type = "map", item = item } end
 local function refused(reason, ...) return { refused = reason, unless = { ... } } end
 local function required(row) return { type = row.type, item = row.item, required = true } end
+local function is_extension(key) return key:find("^x%-") and core.did_you_mean(key, { "x-harrow" }) == "" end
 
 --| @term ignored-keys [applications/compose-files]
 --| The keys of a Compose file that harrow warns about. It runs the application without them.
@@ -23,7 +25,7 @@ local function required(row) return { type = row.type, item = row.item, required
 -- `ignored` names further keys. They change how Docker publishes, limits or manages a container, not what runs in it.
 local function object(keys, ignored)
   for key in (ignored or ""):gmatch("%S+") do keys[key] = { ignored = true, unless = {} } end
-  return { type = "map", keys = keys }
+  return { type = "map", keys = keys, is_extension = is_extension }
 end
 
 --| @term refused-keys
@@ -70,7 +72,7 @@ local service = object({
   stdin_open = boolean, tty = boolean, stop_grace_period = text, pull_policy = text, group_add = list(any),
   ports = list(object { target = number, published = any, protocol = text, mode = any, host_ip = any, name = any,
     app_protocol = any }),
-  init = { ignored = true, unless = { true } }, -- harrow always runs an init process
+  init = { ignored = true, unless = { "true" } }, -- harrow always runs an init process
   expose = any, -- it only documents ports, since all nodes reach each other anyway
   profiles = any, -- Compose has already left out the services that are not enabled
   depends_on = map(object { condition = required(text), required = boolean, restart = boolean }),
@@ -115,6 +117,10 @@ local network = object({ name = text, internal = boolean, enable_ipv4 = boolean,
   driver = refused("nodes cannot join the machine's network", "bridge", "overlay") },
   "attachable driver_opts enable_ipv6 external ipam labels")
 
+-- The reader of target files checks the fields of x-harrow.
+local settings = { type = "map", keys = setmetatable({ services = map(map(any)) },
+  { __index = function() return any end }) }
+
 return object { name = text, version = any, services = required(map(service)), networks = map(network),
-  volumes = map(volume), secrets = map(file), configs = map(file), ["x-harrow"] = map(any), include = unresolved,
+  volumes = map(volume), secrets = map(file), configs = map(file), ["x-harrow"] = settings, include = unresolved,
   models = any } -- a service that uses a model is refused

@@ -142,7 +142,7 @@ local function check_sharing(services)
   for source, mount in pairs(sources) do
     local names, nodes = sharers(services, mount)
     if names and mount.type == "volume" then
-      findings.refuse("service " .. names[#names], "volumes", "%d nodes (%s) share the volume %s, but each node has "
+      findings.refuse("services." .. names[#names], "volumes", "%d nodes (%s) share the volume %s, but each node has "
         .. "its own disk; only a job that has completed can hand a volume on", nodes, table.concat(names, ", "), source)
     elseif names then
       findings.note("the nodes of %s do not see each other's changes to %s", table.concat(names, ", "), source)

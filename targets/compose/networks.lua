@@ -119,7 +119,9 @@ end
 
 return function(project, services)
   for name, network in pairs(project.networks or {}) do
-    if network.enable_ipv4 == false then findings.refuse("network " .. name, "enable_ipv4", "nodes have only IPv4") end
+    if network.enable_ipv4 == false then
+      findings.refuse("networks." .. name, "enable_ipv4", "nodes have only IPv4")
+    end
   end
   for _, service in pairs(services) do
     add_own_names(project, service)

@@ -93,8 +93,8 @@ local function restore_extensions(project, services)
     for key, value in pairs(given and literal or {}) do
       if key:find("^x%-") and given[key] == nil then
         given[key] = unescape(value, key == "x-harrow" and function(text)
-          findings.refuse("service " .. name, key, "Compose does not replace the variable in \"%s\" here; write $$ for "
-            .. "a dollar sign, or move it to x-harrow.services at the top of the file", text)
+          findings.refuse("services." .. name, key, "Compose does not replace the variable in \"%s\" here; write $$ "
+            .. "for a dollar sign, or move it to x-harrow.services at the top of the file", text)
         end)
       end
     end

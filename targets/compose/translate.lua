@@ -26,7 +26,7 @@ local function list_services(project, settings)
     for key, value in pairs(given["x-harrow"] or {}) do own[key] = value end
     local count = math.tointeger(own.count or "") or (given.deploy or {}).replicas or given.scale or 1
     services[name] = count ~= 0 and { name = name, short_name = target_text.shorten(name, taken),
-      place = "service " .. name, given = given, own = own, count = count, fields = { count = count } } or nil
+      place = "services." .. name, given = given, own = own, count = count, fields = { count = count } } or nil
   end
   if not next(services) then refuse("", "services", "none would run; COMPOSE_PROFILES enables those with profiles") end
 
@@ -215,16 +215,8 @@ local function translate_suite(service, image)
   fields.command, fields.args = table.move(args, 1, #args, #words + 1, words), nil
 end
 
-local function read_project()
-  local project = core.module "targets/compose/resolve"
-  if not check(core.module "targets/compose/keys", project, "", "") then findings.stop_if_refused() end
-  local file = project["x-harrow"] or {}
-  local settings = { type = "map", item = { type = "map", item = {} } }
-  if not check(settings, file.services or {}, "x-harrow", "services") then findings.stop_if_refused() end
-  return project, file
-end
-
-local project, file = read_project()
+local project = check(core.module "targets/compose/resolve")
+local file = project["x-harrow"] or {}
 local services = list_services(project, file.services or {})
 for _, service in pairs(services) do
   translate_program(service)

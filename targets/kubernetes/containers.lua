@@ -71,11 +71,11 @@ end
 
 -- Replaces $(NAME) if there is such a variable. $$ stands for $, so $$(NAME) gives $(NAME).
 local function expand(text, variables)
-  local parts, at = {}, 1
+  local parts, at, last = {}, 1, text:match("^.*()%)") or 0 -- without `last`, each $( could search the whole text
   while true do
     local dollar = text:find("$", at, true)
     if not dollar then return table.concat(parts) .. text:sub(at) end
-    local token = text:match("^%$%$", dollar) or text:match("^%$%([^)]*%)", dollar) or "$"
+    local token = text:match("^%$%$", dollar) or dollar < last and text:match("^%$%([^)]*%)", dollar) or "$"
     parts[#parts + 1] = text:sub(at, dollar - 1) .. (#token <= 2 and "$" or variables[token:sub(3, -2)] or token)
     at = dollar + #token
   end

@@ -29,7 +29,7 @@ end
 --| @term refused-fields
 --| What makes harrow refuse a manifest. It names the file, the line and the field.
 --|
---| - There is no API server: custom resources, CronJobs, `Endpoints` and `readinessGates`.
+--| - There is no API server: custom resources, frequent CronJobs, your own `Endpoints` and `readinessGates`.
 --| - A node has no access to the host: `privileged`, `hostNetwork`, `hostPID`, `hostIPC`, `hostPath` and devices.
 --| - A pod has at most nine containers that keep running, and no `postStart` hook.
 --| - Each node has its own disk: a claim that several pods mount, unless all only read it, and volumes from NFS, CSI
@@ -43,7 +43,8 @@ local host = refused("a node has no access to the machine")
 
 local metadata = object { name = text, generateName = text, namespace = text, labels = map(text),
   annotations = map(text), creationTimestamp = any, finalizers = any, generation = any, managedFields = any,
-  ownerReferences = any, resourceVersion = any, selfLink = any, uid = any }
+  ownerReferences = any, resourceVersion = any, selfLink = any, uid = any, deletionTimestamp = any,
+  deletionGracePeriodSeconds = any }
 
 local function top(keys, ignored)
   keys.apiVersion, keys.kind, keys.metadata, keys.status = text, text, required(metadata), any

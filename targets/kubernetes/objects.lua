@@ -1,80 +1,21 @@
--- Reads the objects in the manifests, and harrow's settings beside them.
+-- Decides what becomes of each object in the manifests, and returns those that harrow runs, with harrow's settings.
 local core = ...
 local findings = core.module "targets/translation/findings"
+local api_server = core.module "targets/kubernetes/api_server"
+local exports = core.module "targets/kubernetes/exports"
 local fields = core.module "targets/kubernetes/fields"
+local files = core.module "targets/kubernetes/files"
 local values = core.module "targets/kubernetes/values"
 local text_at = values.text_at
 
 local OWN_GROUPS = { v1 = true, apps = true, batch = true }
-local UNRENDERED = { ["Chart.yaml"] = "this is a chart; give harrow the output of `helm template`",
-  ["kustomization.yaml"] = "give harrow the output of `kubectl kustomize`" }
-UNRENDERED["kustomization.yml"] = UNRENDERED["kustomization.yaml"]
+local KEY_BYTES = 256 -- a key of a ConfigMap takes about as long as this much text
 
--- A value that begins with * or ! looks like an alias or a tag, and the message would then show a part of a Secret.
-function core.fail_in(file, line, message)
-  local path = message:match("^(%S*[dD]ata%.%S*): .*anchor") or message:match("^(%S*[dD]ata%.%S*): .*tag")
-  error(("%s:%d: %s"):format(file, line, path and path .. ": put this value in quotes" or message), 0)
-end
-local yaml = core.module "base/lua/yaml"
+local settings, settings_path = files.settings, files.settings_path
+local objects = { settings = settings, settings_path = settings_path, would_provide = api_server.would_provide }
+local idle, derived, left_out, matched, running = {}, {}, {}, {}, {}
 
-local function documents_of(path)
-  local is_read, text = pcall(core.read, path)
-  if not is_read then error(path .. ": " .. text, 0) end
-  return (yaml.read(path, text))
-end
-
--- As `kubectl apply -f` does, takes the files of a directory, but not those of its subdirectories.
-local function list_files()
-  local names, paths = core.list(core.path), {}
-  for _, name in ipairs(names or {}) do
-    local path = core.path:gsub("/*$", "/", 1) .. name
-    if UNRENDERED[name] then error(UNRENDERED[name], 0) end
-    if core.list(path) then
-      if not name:find("^%.") then findings.note("harrow does not read the subdirectory %s", path) end
-    elseif name:find("%.harrow%.yaml$") then
-      findings.note("harrow does not read %s; its settings belong beside the directory", path)
-    elseif name:lower():find("%.ya?ml$") or name:lower():find("%.json$") then
-      paths[#paths + 1] = path
-    end
-  end
-  if names and not paths[1] then
-    error("Is a directory without manifests; name a target file, a program, or a directory of YAML files", 0)
-  end
-  return names and paths or { core.path }
-end
-
---| @term settings-file [kubernetes/manifests]
---| The file `NAME.harrow.yaml` beside the manifests `NAME.yaml` or `NAME/`, which has
---| [harrow's settings](kubernetes.md#settings-for-harrow) for them.
---|
---| Its only key is `x-harrow`, with the fields of a target file that need no Lua function. `services` has
---| [fields of a service](applications.md#services) by the name of a workload, which override what harrow derives from
---| the manifests. Paths are relative to this file. As in a Compose file, `$$` stands for `$`.
---|
---| `without` at the top lists objects to leave out, as `KIND` or `KIND/NAME`. In a service, it lists containers and
---| init containers to leave out.
-local function read_settings()
-  local base = core.path:gsub("/+$", "")
-  if not core.list(base) then base = base:gsub("%.%a+$", "") end
-  local path = base .. ".harrow.yaml"
-  local documents = core.file_type(path) and documents_of(path) or {}
-  if not documents[1] then return {}, path end
-  local top = documents[1].by_key["x-harrow"]
-  if not top or documents[1][2] or documents[2] then documents[1]:refuse("expected only the key x-harrow") end
-
-  local texts, services = { type = "list", item = { type = "text" } }, top:expect("map").by_key.services
-  local function check_without(field) return field.by_key.without and values.read(texts, field.by_key.without) end
-  check_without(top)
-  for _, service in ipairs(services and services:expect("map") or {}) do check_without(service:expect("map")) end
-  findings.stop_if_refused()
-  return values.plain(top) or {}, path
-end
-
-local settings, settings_path = read_settings()
-local objects = { settings = settings, settings_path = settings_path }
-local idle, left_out, matched = {}, {}, {}
-
-local function is_left_out(kind, name)
+local function is_left_out(kind, name, root)
   for _, entry in ipairs(settings.without or {}) do
     if entry == kind or entry == kind .. "/" .. name then
       matched[entry], left_out[#left_out + 1] = true, kind .. "/" .. name
@@ -82,7 +23,7 @@ local function is_left_out(kind, name)
     end
   end
   local count = ((settings.services or {})[name] or {}).count
-  return count == 0 and fields.kinds[kind] and (kind == "Pod" or fields.kinds[kind].keys.spec.keys.template)
+  return count == 0 and fields.kinds[kind] and values.pod_spec(root)
 end
 
 -- Returns the set of Helm's hooks that the object belongs to, or nil if it is an ordinary one.
@@ -95,35 +36,49 @@ local function hooks_of(root)
   return hooks
 end
 
-local function add_object(root)
-  local version, kind = text_at(root, "apiVersion"), text_at(root, "kind")
-  local misplaced = root.by_key["x-harrow"]
-  if misplaced then return values.refuse_field(misplaced, "move it to %s", settings_path) end
-  if not (version and kind) then
-    return values.refuse_field(root, "this is not an object of Kubernetes: it needs apiVersion and kind")
-  end
-  if kind:find("List$") and root.by_key.items then
-    for _, item in ipairs(root.by_key.items) do add_object(item) end
-    return
-  end
+-- A run takes minutes, so it would hardly ever see a CronJob that has a single minute in its schedule.
+local function why_never_scheduled(root)
+  local schedule = text_at(root, "spec", "schedule") or ""
+  if text_at(root, "spec", "suspend") == "true" then return "it is suspended" end
+  return (schedule:find("^%s*%d+%s") or schedule:find("^@%a+$")) and "it runs at most once an hour" or nil
+end
 
-  local group, hooks = version:match("^[^/]*"), hooks_of(root)
-  local name = text_at(root, "metadata", "name") or (text_at(root, "metadata", "generateName") or ""):gsub("%-$", "")
-  if is_left_out(kind, name) then return end
+local function why_not_run(found, hooks)
   if hooks and not (hooks.test or hooks["pre-install"] or hooks["post-install"]) then
-    left_out[#left_out + 1] = kind .. "/" .. name .. " (a hook that no installation runs)"
-  elseif fields.idle_kinds[kind] or fields.idle_groups[group] then
-    idle[kind] = (idle[kind] or 0) + 1
-  elseif not (OWN_GROUPS[group] and fields.kinds[kind]) then
-    values.refuse_field(root.by_key.kind, "harrow has no controller for a %s of %s; to go without it, write "
-      .. "`x-harrow: { without: [%s] }` in %s", kind, version, kind, settings_path)
-  elseif name == "" then
-    values.refuse_field(root, "this %s has no metadata.name", kind)
-  else
-    local object = values.read(fields.kinds[kind], root)
-    object.name, object.hooks = name, hooks or {}
-    objects[#objects + 1] = object
+    return "a hook that no installation runs"
   end
+  if found.kind == "CronJob" and found.group == "batch" then return why_never_scheduled(found.root) end
+  return exports.why_ended(found, hooks ~= nil)
+end
+
+local function add_object(found)
+  local root, kind, name = found.root, found.kind, found.name
+  local hooks = hooks_of(root)
+  if is_left_out(kind, name, root) then return end
+  local reason = why_not_run(found, hooks)
+  if exports.is_derived(found) then
+    derived[kind] = (derived[kind] or 0) + 1
+  elseif reason then
+    left_out[#left_out + 1] = ("%s/%s (%s)"):format(kind, name, reason)
+  elseif fields.idle_kinds[kind] or fields.idle_groups[found.group] then
+    idle[kind] = (idle[kind] or 0) + 1
+  elseif not (OWN_GROUPS[found.group] and fields.kinds[kind]) then
+    root.by_key.kind:problem("harrow has no controller for a %s of %s; to go without it, write "
+      .. "`x-harrow: { without: [%s] }` in %s", kind, found.version, kind, settings_path)
+  elseif name == "" then
+    root:problem("this %s has no metadata.name", kind)
+  else
+    local object = root:read(fields.kinds[kind])
+    object.name, object.hooks = name, hooks or {}
+    objects[#objects + 1], running[#running + 1] = object, found
+    exports.note_differences(found)
+  end
+end
+
+local function note_counts(text, kinds)
+  local counts = {}
+  for kind, count in pairs(kinds) do counts[#counts + 1] = count .. " " .. kind end
+  if counts[1] then findings.note(text, table.concat(counts, ", ")) end
 end
 
 -- Charts name the namespace in only some objects, and Helm installs the others there, too.
@@ -141,18 +96,30 @@ end
 
 local by_name = {}
 local function key_of(kind, namespace, name) return kind .. "/" .. namespace .. "/" .. name end
-function objects.find(kind, namespace, name) return by_name[key_of(kind, namespace, name)] end
 
-for _, path in ipairs(list_files()) do
-  for _, root in ipairs(documents_of(path)) do add_object(root) end
+-- Each use of a ConfigMap or a Secret goes through all its data, so each counts towards the limit.
+local used_bytes = 0
+function objects.find(kind, namespace, name)
+  local object = by_name[key_of(kind, namespace, name)]
+  for _, part in ipairs(object and { "data", "binaryData", "stringData" } or {}) do
+    for _, text in pairs(object[part] or {}) do used_bytes = used_bytes + KEY_BYTES + #text end
+  end
+  if used_bytes > core.mib_max << 20 then
+    values.refuse(object.metadata, "name", "counted for each use, this and the other ConfigMaps and Secrets have more "
+      .. "than %d MiB; split it, or remove the keys that the run does not need", core.mib_max)
+    findings.stop_if_refused()
+  end
+  return object
 end
+
+for _, found in ipairs(files.objects) do add_object(found) end
 for _, entry in ipairs(settings.without or {}) do
   if not matched[entry] then values.refuse(settings, "without", "there is no object %s", entry) end
 end
 if left_out[1] then findings.note("harrow leaves out %s", table.concat(left_out, ", ")) end
-local counts = {}
-for kind, count in pairs(idle) do counts[#counts + 1] = count .. " " .. kind end
-if counts[1] then findings.note("these objects have no effect in harrow: %s", table.concat(counts, ", ")) end
+note_counts("harrow skips these objects, which a cluster makes by itself: %s", derived)
+note_counts("these objects have no effect in harrow: %s", idle)
+api_server.find_clients(running)
 
 -- An object that is too broken to name or to run has been refused already.
 for i = #objects, 1, -1 do

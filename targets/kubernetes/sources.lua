@@ -13,7 +13,8 @@ function sources.data(workload, kind, reference)
   local name, data = reference.name or reference.secretName, {}
   local object = objects.find(kind, workload.namespace, name)
   if not object then
-    if not reference.optional then values.refuse(reference, "name", "the manifests have no %s %s", kind, name) end
+    if reference.optional or objects.would_provide(kind, name) then return nil end
+    values.refuse(reference, "name", "the manifests have no %s %s", kind, name)
     return nil
   end
 

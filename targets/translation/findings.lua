@@ -1,26 +1,29 @@
 -- Collects what harrow refuses and ignores in the user's files, so that the user learns all of it at once.
--- A `place` is "service db" or "shop.yaml:12", or "" for the top of the file.
+-- A `place` is the path of a Compose file's service, such as "services.db", or "" for the top of the file.
+local core = ...
 local findings = {}
-local refusals, ignored, notes = {}, {}, {}
+local ignored, notes = {}, {}
 
 local function add_once(list, text)
   if not list[text] then list[#list + 1], list[text] = text, true end
 end
 
 function findings.refuse(place, key, reason, ...)
-  add_once(refusals, (place == "" and "" or place .. ": ") .. (key == "" and "" or key .. ": ") .. reason:format(...))
+  findings.problems:add(core.path, nil, place .. (place ~= "" and key ~= "" and "." or "") .. key, reason:format(...))
 end
 
 function findings.ignore(place, key)
   ignored[key] = ignored[key] or {}
-  if place ~= "" then add_once(ignored[key], place:match(" (.*)")) end
+  if place ~= "" then add_once(ignored[key], place:match("%.(.*)")) end
 end
 
 function findings.note(text, ...) add_once(notes, text:format(...)) end
 
 function findings.stop_if_refused()
-  if #refusals > 0 then error(table.concat(refusals, "\n"), 0) end
+  if findings.problems[1] then error(table.concat(findings.problems:lines(), "\n"), 0) end
 end
+
+findings.problems = core.module("base/lua/problems").new(findings.stop_if_refused)
 
 function findings.warnings()
   local parts = {}

@@ -6,6 +6,13 @@ local target_text = {}
 
 local TEXT_BYTES_MAX = 900 << 10 -- a replay reads it, with the shipped modules that it uses, as a file of 1 MiB
 
+-- Returns less than the size of the value's text. Writing that text would take far longer.
+local function bytes_of(value)
+  local bytes = type(value) == "string" and #value or 1
+  for key, item in pairs(type(value) == "table" and value or {}) do bytes = bytes + bytes_of(key) + bytes_of(item) end
+  return bytes
+end
+
 -- Returns a name that a target file allows and no other service has.
 function target_text.shorten(name, taken)
   local base = name:gsub("[^%w_-]", "_")
@@ -22,8 +29,11 @@ end
 -- Since its keys are quoted, harrow finds no line for an error in a field. That would be a line of this text, and not
 -- of the user's file.
 function target_text.of(file, origin)
-  local text = ("-- harrow has translated %s into this target file.\nreturn %s\n"):format(origin, literal.of(file, ""))
-  if #text > TEXT_BYTES_MAX then error("its translation has more than 900 KiB; leave out some services or files", 0) end
+  local text = bytes_of(file) <= TEXT_BYTES_MAX
+    and ("-- harrow has translated %s into this target file.\nreturn %s\n"):format(origin, literal.of(file, ""))
+  if not text or #text > TEXT_BYTES_MAX then
+    error("its services have more than 900 KiB of settings, variables and files; leave out some of them", 0)
+  end
   return text
 end
 

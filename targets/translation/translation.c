@@ -18,8 +18,47 @@
 #include "targets/image/image.h"
 #include "targets/runtime/target_file.h"
 
-#define INPUT_BYTES_MAX (512u << 10) /* so that the translation stays below the limit of a target file */
+#define INPUT_BYTES_MAX ((size_t)YAML_MIB_MAX << 20)
 #define ARGUMENTS_MAX 64
+
+/* A small file can ask for any amount of work: each $(VAR) can double a variable, and each container gets variables for
+ * each Service. So a translation has a budget, which does not depend on the machine's speed. It pays for the bytes
+ * that Lua allocates, even if it frees them again, and for Lua's instructions. */
+#define WORK_MAX ((size_t)400 << 20)
+#define INSTRUCTION_WORK 12 /* an instruction takes about as long as allocating and filling this many bytes */
+#define HOOK_INSTRUCTIONS 1000
+
+struct budget {
+    size_t work, work_max;
+};
+
+static void *allocate(void *context, void *block, size_t old_size, size_t size) {
+    struct budget *budget = context;
+    if (size == 0) {
+        free(block);
+        return NULL;
+    }
+    if (block && size <= old_size) return realloc(block, size);
+    budget->work += size;
+    return budget->work > budget->work_max ? NULL : realloc(block, size);
+}
+
+static void charge(lua_State *L, uint64_t instructions) {
+    void *context;
+    lua_getallocf(L, &context);
+    struct budget *budget = context;
+    budget->work += instructions * INSTRUCTION_WORK;
+    if (budget->work > budget->work_max) luaL_error(L, "the budget is used up");
+}
+
+static void charge_sorting(lua_State *L, uint64_t instructions) {
+    charge(L, instructions * 4); /* order.c expects small tables, whose keys sort faster */
+}
+
+static void count_hook(lua_State *L, lua_Debug *frame) {
+    (void)frame;
+    charge(L, HOOK_INSTRUCTIONS);
+}
 
 static void push_and_free(lua_State *L, char *text) {
     lua_pushstring(L, text);
@@ -42,13 +81,15 @@ static int run_program(lua_State *L) {
 static int read_file(lua_State *L) {
     struct buffer text = {0};
     const char *why = file_read(luaL_checkstring(L, 1), INPUT_BYTES_MAX, &text) ? strerror(errno) : NULL;
-    if (text.size > INPUT_BYTES_MAX) why = "it is larger than 512 KiB";
-    if (why)
+    bool is_too_large = text.size > INPUT_BYTES_MAX;
+    if (is_too_large)
+        lua_pushfstring(L, "it has more than %d MiB; remove what the run does not need", YAML_MIB_MAX);
+    else if (why)
         lua_pushfstring(L, "cannot read the file: %s", why);
     else
         lua_pushlstring(L, (const char *)text.data, text.size);
     buffer_free(&text);
-    return why ? lua_error(L) : 1;
+    return why || is_too_large ? lua_error(L) : 1;
 }
 
 /* core.file_type(path) returns "plain" for a file or folder, "special" for a socket or the like, or nothing. */
@@ -87,18 +128,6 @@ static int load_image(lua_State *L) {
     return 3;
 }
 
-/* core.did_you_mean(typed, names) */
-static int suggest_name(lua_State *L) {
-    size_t count = lua_rawlen(L, 2);
-    const char **names = lua_newuserdatauv(L, count * sizeof *names, 0);
-    for (size_t i = 0; i < count; i++, lua_pop(L, 1)) {
-        lua_rawgeti(L, 2, (lua_Integer)i + 1);
-        names[i] = lua_tostring(L, -1);
-    }
-    lua_pushstring(L, did_you_mean(L, luaL_checkstring(L, 1), names, count));
-    return 1;
-}
-
 /* core.module(name) runs the Lua file NAME.lua of the tree once, and returns its result. The upvalue is `core`. */
 static int load_module(lua_State *L) {
     const char *chunk = lua_pushfstring(L, "=%s.lua", luaL_checkstring(L, 1));
@@ -113,10 +142,15 @@ static int load_module(lua_State *L) {
 }
 
 static void push_core(lua_State *L, const char *path) {
-    static const luaL_Reg functions[] = {
-        {"run", run_program},           {"read", read_file},          {"file_type", file_type},
-        {"list", list_directory},       {"yaml_events", yaml_events}, {"image", load_image},
-        {"did_you_mean", suggest_name}, {"module", load_module},      {NULL, NULL}};
+    static const luaL_Reg functions[] = {{"run", run_program},
+                                         {"read", read_file},
+                                         {"file_type", file_type},
+                                         {"list", list_directory},
+                                         {"yaml_events", yaml_events},
+                                         {"image", load_image},
+                                         {"did_you_mean", yaml_did_you_mean},
+                                         {"module", load_module},
+                                         {NULL, NULL}};
     char *copy = xstrdup(path);
     lua_newtable(L);
     lua_pushvalue(L, -1);
@@ -127,6 +161,8 @@ static void push_core(lua_State *L, const char *path) {
     lua_setfield(L, -2, "folder");
     lua_pushinteger(L, SERVICE_NAME_BYTES - 1);
     lua_setfield(L, -2, "name_max");
+    lua_pushinteger(L, YAML_MIB_MAX);
+    lua_setfield(L, -2, "mib_max");
     lua_pushinteger(L, MEMBERS_MAX);
     lua_setfield(L, -2, "nodes_max");
     free(copy);
@@ -142,7 +178,7 @@ struct translation {
 static void describe_failure(lua_State *L, struct translation *t) {
     const char *lines = luaL_gsub(L, lua_tostring(L, -1), "\n", "\n  ");
     const char *text = lua_pushfstring(L, strchr(lines, '\n') ? "%s:\n  %s" : "%s: %s", t->path, lines);
-    if (!strchr(lines, '\n') && strncmp(lines, t->path, strlen(t->path)) == 0) text = lines; /* it names the file */
+    if (strncmp(lines, t->path, strlen(t->path)) == 0) text = lines; /* it names the file */
     error_set(&t->why, "%s", text);
     if (strlen(text) < sizeof t->why.text * 3 / 4) return; /* callers add to it */
     fprintf(stderr, "%s\n", text);
@@ -150,18 +186,33 @@ static void describe_failure(lua_State *L, struct translation *t) {
 }
 
 static void translate(struct translation *t) {
-    lua_State *L = luaL_newstate();
+    struct budget budget = {.work_max = SIZE_MAX};
+#if LUA_VERSION_NUM >= 505
+    lua_State *L = lua_newstate(allocate, &budget, 0);
+#else
+    lua_State *L = lua_newstate(allocate, &budget);
+#endif
     assert(L);
     luaL_openlibs(L);
     luaL_requiref(L, "json", json_open, true);
     luaL_requiref(L, "base64", base64_open, true);
     lua_pushglobaltable(L);
-    order_open(L, NULL); /* so that a file always gives the same text */
+    order_open(L, charge_sorting); /* so that a file always gives the same text */
 
     push_core(L, t->path);
     lua_getfield(L, -1, "module");
     lua_pushliteral(L, "targets/translation/formats");
-    if (lua_pcall(L, 1, 1, 0) == LUA_OK)
+    budget.work_max = WORK_MAX;
+    lua_sethook(L, count_hook, LUA_MASKCOUNT, HOOK_INSTRUCTIONS);
+    int status = lua_pcall(L, 1, 1, 0);
+    budget.work_max = SIZE_MAX;
+
+    if (budget.work > WORK_MAX)
+        error_set(&t->why,
+                  "%s: it is too large once its variables and references are expanded; look for variables that "
+                  "repeat other variables, and remove what the run does not need",
+                  t->path);
+    else if (status == LUA_OK)
         t->text = xstrdup(lua_tostring(L, -1));
     else
         describe_failure(L, t);

@@ -1,42 +1,13 @@
--- The methods with which the translation reads the fields of YAML. A field records that the translation has used it,
--- so that refuse_unused() finds whatever no row knows.
---
--- get() returns a field even for a key that is absent or null. Its `given` is false, and it yields the default.
---
--- One error lists all problems of a file. So problem() only records one, and the caller goes on with some valid value.
--- Where it cannot, refuse() also leaves the innermost attempt().
+-- Reads the file of an experiment, and adds to the methods of base/lua/reader.lua those that only experiments need.
+-- A field that is not given yields the default.
 local core = ...
-local yaml = core.import("base/lua/yaml.lua")
+local Problems = core.import("base/lua/problems.lua")
+local yaml = core.import("base/lua/reader.lua")
 local Field, new_field = yaml.Field, yaml.new_field
 
-local BYTES_MAX = 128 << 10 -- EXPERIMENT_BYTES_MAX
+local BYTES_MAX, FIELDS_MAX = 128 << 10, 40000 -- the former is EXPERIMENT_BYTES_MAX
 local MESSAGE_MAX = 900 -- bytes; with the name of the file, they must fit into a struct error
 local ADVICE_MAX = 400 -- bytes of those that the problems leave to the advice
-local REFUSED = {} -- the error that refuse() raises
-
-function Field:problem(...)
-  local problems, text = self.file.problems, string.format(...)
-  if not problems[text] then problems[#problems + 1], problems[text] = text, {} end
-  if not core.contains(problems[text], self) then table.insert(problems[text], self) end
-  local field = self
-  while field do field.has_problem, field = true, field.parent end
-end
-
--- A problem within the field is probably the cause of this one, which is then left out.
-local refuse_at_once = Field.refuse
-function Field:refuse(...)
-  if not self.file.problems then refuse_at_once(self, ...) end -- the YAML is still being read
-  if not self.has_problem then self:problem(...) end
-  error(REFUSED)
-end
-
--- Returns the results of `read`, or nothing if that refuses a field. This field is then not checked any further.
-function Field:attempt(read, ...)
-  local results = table.pack(pcall(read, ...))
-  if results[1] then return table.unpack(results, 2, results.n) end
-  if results[2] ~= REFUSED then error(results[2], 0) end
-  self:skip()
-end
 
 -- Refuses each of these keys that has a value.
 function Field:refuse_keys(keys, reason)
@@ -47,17 +18,11 @@ function Field:refuse_keys(keys, reason)
   end
 end
 
--- Accepts the field and all within it.
-function Field:skip()
-  self.used = true
-  for _, child in ipairs(self) do child:skip() end
-end
-
 -- Says in the result how harrow deviates from the field, if that is given. Fields with the same text share a note.
 function Field:note(...)
   if not self.given then return end
   local notes, text = self.file.notes, string.format(...)
-  local place = self.line .. ": " .. self.path:match("[^.]*$")
+  local place = self.line .. ": " .. self:path():match("[^.]*$")
   if not notes[text] then notes[#notes + 1], notes[text] = text, {} end
   if not core.contains(notes[text], place) then table.insert(notes[text], place) end
 end
@@ -76,12 +41,6 @@ function Field:required()
   for _, other in ipairs(self.parent) do keys[#keys + 1] = not other.used and tostring(other.key) or nil end
   local typed = core.nearest(tostring(self.key), keys)
   self:refuse("this field is missing%s", typed and "; is '" .. typed .. "' misspelt?" or "")
-end
-
-function Field:get(key)
-  local field = self:expect("map").by_key[key] or new_field(self, key)
-  field.used = true
-  return field
 end
 
 -- Iterates over a "list" or a "map".
@@ -133,6 +92,7 @@ function Field:choice(rows, default)
   return rows[default]
 end
 
+-- Litmus's variables are texts, in which YAML's yes and no mean nothing.
 function Field:boolean(default)
   local text = self:text(tostring(default)):lower()
   if text ~= "true" and text ~= "false" then self:problem("expected true or false") end
@@ -162,28 +122,11 @@ function Field:add_default(key, value, line)
   return field
 end
 
-function Field:refuse_unused()
-  for _, child in ipairs(self) do
-    if child.given and not child.used then
-      child:problem("harrow does not know this field here; correct or remove it")
-    else
-      child:refuse_unused()
-    end
-  end
-end
-
 -- Returns the field that this one has as JSON in its text.
 function Field:json()
   local events = core.yaml_events(self:text("")) or self:refuse("expected JSON")
   for _, event in ipairs(events) do event.line = self.line end
   return yaml.documents_of(self, events)[1] or new_field(self)
-end
-
-local function read(name, text)
-  if #text > BYTES_MAX then core.fail_in(name, 1, ("cannot read the YAML: more than %d bytes"):format(BYTES_MAX)) end
-  local documents, file = yaml.read(name, text)
-  file.notes, file.problems = {}, {}
-  return documents, file
 end
 
 local function notes_of(file)
@@ -194,30 +137,22 @@ local function notes_of(file)
   return notes
 end
 
--- Raises the error for the problems of the file, if it has any. Only the first has its whole path.
+-- Raises the error for the problems of the file, if it has any.
 local function stop_if_refused(file, advice)
-  local first, message, left_out = nil, "", 0
-  local room = MESSAGE_MAX - math.min(#(advice or ""), ADVICE_MAX)
-  for _, text in ipairs(file.problems) do
-    local places = {}
-    for i, field in ipairs(file.problems[text]) do
-      local key = type(field.key) == "string" and field.key or field.path:match("[^.]*$")
-      places[i] = first and ("line %d: %s"):format(field.line, key) or field.path
-      first = first or field
-    end
-    local line = (places[1] == "" and "" or table.concat(places, ", ") .. ": ") .. text
-    if message == "" or #message + #line < room then
-      message = message == "" and line or message .. "\n  " .. line
-    else
-      left_out = left_out + 1
-    end
-  end
+  local first = file.problems[1]
   if not first then return end
-
-  if left_out > 0 then message = ("%s\n  and %d more"):format(message, left_out) end
+  local lines = file.problems:lines(MESSAGE_MAX - math.min(#(advice or ""), ADVICE_MAX))
+  local message = table.concat(lines, "\n  "):sub(#first.place + 3) -- core.fail_in adds that place
   if advice then message = message .. (file.problems[2] and "\n  " or "; ") .. advice end
   if #message > MESSAGE_MAX then message = message:sub(1, MESSAGE_MAX):gsub("[\128-\255]+$", "") .. "..." end
   core.fail_in(file.name, first.line, message)
+end
+
+local function read(name, text)
+  if #text > BYTES_MAX then core.fail_in(name, 1, ("cannot read the YAML: more than %d bytes"):format(BYTES_MAX)) end
+  local file = { name = name, fields_max = FIELDS_MAX, notes = {} }
+  file.problems = Problems.new(function() stop_if_refused(file) end)
+  return yaml.read(file, text), file
 end
 
 return { read = read, notes_of = notes_of, stop_if_refused = stop_if_refused }

@@ -187,7 +187,7 @@ end
 --| [main service](applications.md#leaders-among-services).
 --|
 --| A Schedule first fires after one period, but harrow skips the time before the file's earliest fault. A file can have
---| 128 KiB, 64 levels of nesting and, with its aliases expanded, 20,000 fields.
+--| 128 KiB, 64 levels of nesting and, with its aliases expanded, 40,000 fields and 16 MiB.
 --|
 --| If you give the file in place of a scenario, `--set after=SECONDS` moves the start. The run ends 5 s after the
 --| experiment. One without an end gets 60 s, and a Schedule at least two rounds if its period is at most 5 minutes.

@@ -101,6 +101,7 @@ static int end_main_phase(lua_State *L) {
 }
 
 const luaL_Reg experiments_core[] = {{"yaml_events", yaml_events},
+                                     {"did_you_mean", yaml_did_you_mean},
                                      {"run_translation", run_translation},
                                      {"bundled_file", bundled_file},
                                      {"labels", service_labels},

@@ -1,7 +1,7 @@
 /* experiments, private to harness/script: translates the files of Chaos Mesh and Litmus into Lua text, and loads that
  * text. `harrow draw` therefore prints exactly what runs.
  *
- *   document.lua             reads the fields of base/lua/yaml.lua, and knows whether anything has used them
+ *   document.lua             reads the file with base/lua/reader.lua, and adds methods for ranges, notes and the like
  *   chaos_mesh.lua           a row for each kind and action; workflow.lua has Schedule and Workflow
  *   litmus.lua               a row for each experiment
  *   litmus_targets.lua       the pods of such an experiment

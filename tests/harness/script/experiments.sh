@@ -102,7 +102,7 @@ END
 all_problems() {
     network "loss, loss: {loss: '200'}, duration: 5, extra: 1, target: {mode: two, selector: {labelSelectors: {a: b}}}"
     printf -- '---\napiVersion: chaos-mesh.org/v1alpha1\nkind: JVMChaos\n' >>e.yaml
-    refused "duration: expected a time.*mode: .*'two'.*a=b matches.*not '200'.*extra: .*line 6: kind: JVMChaos.*a=b:WHO"
+    refused "duration: expected a time.*mode: .*'two'.*a=b matches.*not '200'.*extra: .*:6: kind: JVMChaos.*a=b:WHO"
     network "partition, $(printf 'a%d: 1, ' {1..3}) target: {mode: all, selector: {labelSelectors: {$(
         printf 'label-%d: b, ' {1..40})}}}"
     refused 'label-1=b matches.*and [0-9]+ more.*--set map=label-1=b:WHO'
@@ -119,7 +119,7 @@ chaos_mesh() {
     network 'partition, externalTargets: [pay.test]' && refused 'no outside host'
     gives 'peers = . who = . service = "web"' --set map=pay.test:web
     network 'delay, delay: {latency: 10}' && refused 'latency: expected a time'
-    network 'delay, delay: {latency: 1s, jiter: 1s}' && refused 'spec.delay.jiter: harrow does not know'
+    network 'delay, delay: {latency: 1s, jiter: 1s}' && refused "spec.delay.jiter: .*did you mean 'jitter'"
     mesh IOChaos "$db, action: fault, errno: 5, percent: 50, methods: [READ]" && gives 'read_error.*read = 0.5'
     mesh IOChaos "$db, action: latency, delay: 1s, methods: [fsync]" && gives 'disk.stall.*by = 1 '
     mesh IOChaos "$db, action: latency, delay: 1s, methods: [write, flush]"
@@ -186,7 +186,10 @@ yaml() {
     printf 'a: 1\n b: [\n' >e.yaml && refused ':2: cannot read'
     echo 'a: &a [*a]' >e.yaml && refused 'aliases expanded'
     { echo '- &0 x' && for i in {1..30}; do echo "- &$i [*$((i - 1)), *$((i - 1))]"; done; } >e.yaml
-    refused '20000 fields'
+    refused 'aliases expanded.* 500000 keys and values'
+    head -n 16 e.yaml >few && mv few e.yaml && refused '40000 fields'
+    { printf -- '- &a %0100000d\n' 0 && printf -- '- *a\n%.0s' {1..200}; } >e.yaml && refused '16 MiB'
+    mesh PodChaos 'mode: {{ .Values.mode }}' && refused ':3: spec.mode: .*helm template'
     printf '[%.0s' {1..999} >e.yaml && refused nesting
     head -c 200000 /dev/zero >e.yaml && refused 'at most'
     : >e.yaml && refused 'no experiment'

@@ -24,26 +24,26 @@ refuses() { # what, a jq program that changes a correct file, patterns
 refusals() {
     refuses "all that needs the machine" '.services.a += {network_mode: "host", extra_hosts: ["h=host-gateway"]} |
         .services.b += {privileged: true, volumes: [{type: "bind", source: "/no/docker.sock", target: "/s"}]}' \
-        'service a: network_mode: ' 'service a: extra_hosts: ' 'service b: privileged: ' 'service b: volumes: .*sockets'
+        'services.a.network_mode: ' 'services.a.extra_hosts: ' 'services.b.privileged: ' 'services.b.volumes: .*sockets'
     refuses "more than fits into one message" '.services = ([range(30) | {"s\(.)": {pid: "host"}}] | add)' \
-        'service s0: pid' 'service s9: pid'
-    refuses "an unknown key" '.services.a.deploy.replica = 2' "service a: deploy.replica: .*did you mean 'replicas'"
-    refuses "an unresolved file" '.services.a.command = "a b"' 'service a: command: expected a list'
-    refuses "other JSON" '[1]' 'c.json: expected a mapping'
+        'services.s0.pid' 'services.s9.pid'
+    refuses "an unknown key" '.services.a.deploy.replica = 2' "services.a.deploy.replica: .*did you mean 'replicas'"
+    refuses "an unresolved file" '.services.a.command = "a b"' 'services.a.command: expected a list'
+    refuses "other JSON" '[1]' 'c.json: expected keys with values'
     refuses "a shared volume" '.services[].volumes = [{type: "volume", source: "v", target: "/v"}]' '2 nodes \(a, b\)'
-    refuses "a secret from a driver" '.secrets.s.driver = "vault"' 'secret s: driver: '
+    refuses "a secret from a driver" '.secrets.s.driver = "vault"' 'secrets.s.driver: '
     refuses "a secret without a value" '.secrets.s.environment = "UNSET" | .services.a.secrets = [{source: "s"}]' \
-        'service a: secrets: .*UNSET, which is not set'
+        'services.a.secrets: .*UNSET, which is not set'
     refuses "a file with too many services" '.services = ([range(2000) | {"s\(.)": {}}] | add)' '2000 nodes together'
     echo "touch '$PWD/pulled'" >>mocks/skopeo && sed -i '/^exit/d' mocks/skopeo
     refuses "an image that must not be pulled" '.services.a = {image: "absent", pull_policy: "never"}' 'pull_policy'
     expect "and nothing pulls it" [ ! -e pulled ]
     echo 'exit 1' >>mocks/skopeo
     refuses "an alias with two meanings" '.services.a.networks.x.aliases = ["b"]' 'b would mean both a and b'
-    refuses "an empty entry point alone" '.services.a.entrypoint = []' 'service a: entrypoint: '
-    refuses "a wrong time" '.services.a.healthcheck.timeout = "5x"' 'service a: healthcheck.timeout: '
+    refuses "an empty entry point alone" '.services.a.entrypoint = []' 'services.a.entrypoint: '
+    refuses "a wrong time" '.services.a.healthcheck.timeout = "5x"' 'services.a.healthcheck.timeout: '
     refuses "waiting for no health check" '.services.a.healthcheck.disable = true |
-        .services.b.depends_on.a.condition = "service_healthy"' 'service b: depends_on: a cannot become healthy'
+        .services.b.depends_on.a.condition = "service_healthy"' 'services.b.depends_on: a cannot become healthy'
     refuses "an image that is not built" '.services.a = {build: {}}' 'run `docker compose -f c.json build a`.*shop-a'
     refuses "a misspelled x-harrow" '.["x-harow"] = {}' "did you mean 'x-harrow'"
     refuses "a misspelled field" '.["x-harrow"].recovry = 1' "c.json: .*did you mean 'recovery'"
@@ -60,6 +60,8 @@ refusals() {
     expect_said "services with a command for the leader share that role" 0 'who = "leader"'
 
     printf 'services:\n  a:\n    x-harrow: { redy: 80 }\n' >c.yml
+    { printf 'x-a: &a %0100000d\n' 0 && seq -f 'x-%g: *a' 200; } >huge.yml
+    expect_refused "Compose gets no huge aliases" 'huge.yml:168: .*16 MiB' run s.lua --target huge.yml
     expect_refused "YAML needs Compose" 'needs `docker compose` or' run s.lua --target c.yml
     cat >mocks/docker-compose <<'END'
 #!/bin/sh
