@@ -4,6 +4,8 @@
 #include <stdarg.h>
 #include <stdlib.h>
 
+#include "base/secrets.h"
+
 const struct note_row note_rows[NOTE_KINDS] = {
 #define NOTE(constant, id, weight, traits, text) {id, NOTE_##weight, traits, text},
 #include "base/notes.def"
@@ -35,6 +37,7 @@ void notes_printf(struct notes *n, enum note_kind kind, const char *format, ...)
     va_start(arguments, format);
     char *text = xvformat(format, arguments);
     va_end(arguments);
+    secrets_hide(text, strlen(text));
     notes_put(n, (struct note){kind, .text = text});
     free(text);
 }

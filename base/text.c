@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "base/secrets.h"
+
 /* The text is built in a separate buffer, so that it can quote the error that it replaces. */
 int error_set(struct error *e, const char *format, ...) {
     if (!e) return -1;
@@ -25,6 +27,8 @@ void string_append(char *text, size_t size, const char *format, ...) {
 
 struct error message_text(struct bytes text) {
     struct error out = {{0}};
+    struct buffer copy = {0};
+    text = secrets_hidden(text, &copy);
     char *to = out.text, *end = out.text + sizeof out.text - sizeof ESCAPED_NUL;
     for (size_t i = 0; i < text.size && to <= end; i++) {
         if (text.data[i])
@@ -32,5 +36,6 @@ struct error message_text(struct bytes text) {
         else
             to = stpcpy(to, ESCAPED_NUL);
     }
+    buffer_free(&copy);
     return out;
 }

@@ -5,5 +5,5 @@
 
 #define ESCAPED_NUL "\\u0000" /* as the console writes other control characters */
 
-/* Escapes each NUL. Cuts what does not fit into an error. */
+/* Masks secrets, and escapes each NUL. Cuts what does not fit into an error. */
 struct error message_text(struct bytes text);

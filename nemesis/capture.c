@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "base/cluster/node_names.h"
+#include "base/secrets.h"
 #include "nemesis/fault.h"
 
 /*| @term captures [scenarios/real-time]
@@ -67,7 +68,10 @@ pcap_dumper_t *capture_file_open(const char *folder, uint32_t nodes, uint32_t en
 void capture_file_write(pcap_dumper_t *file, uint32_t snap_bytes, uint64_t wall_ns, struct bytes frame) {
     uint32_t size = (uint32_t)frame.size;
     struct timeval time = {(time_t)(wall_ns / NS_PER_S), (suseconds_t)(wall_ns % NS_PER_S)};
+    struct buffer copy = {0};
+    frame = secrets_hidden(frame, &copy);
     pcap_dump((u_char *)file, &(struct pcap_pkthdr){time, size < snap_bytes ? size : snap_bytes, size}, frame.data);
+    buffer_free(&copy);
 }
 
 struct capture *capture_new(const char *folder, uint32_t nodes, uint32_t endpoints, uint32_t snap_bytes,

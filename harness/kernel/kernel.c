@@ -32,6 +32,7 @@ void kernel_free(struct kernel *k) {
     scheduler_free(k);
     tracer_free(k->tracer);
     heap_free(&k->heap);
+    for (size_t i = 0; i < KERNEL_HOSTS_MAX; i++) secret_stream_free(&k->printed[i]);
     free(k);
 }
 

@@ -23,8 +23,10 @@ static bool trace_output(struct thread *t, uint64_t at, uint64_t size, void *ctx
     char text[TRACED_OUTPUT_BYTES_MAX];
     if (size > sizeof text) size = sizeof text;
     if (!memory_read(t, at, text, size)) return false;
-    while (size && text[size - 1] == '\n') size--;
-    if (size) trace(t->k, "%s prints: %.*s", host_name(t->k, t->program->host).text, (int)size, text);
+    uint8_t host = t->program->host;
+    struct bytes shown = secret_stream_pass(&t->k->printed[host], bytes_of(text, size), true);
+    while (shown.size && shown.data[shown.size - 1] == '\n') shown.size--;
+    if (shown.size) trace(t->k, "%s prints: %.*s", host_name(t->k, host).text, (int)shown.size, shown.data);
     return true;
 }
 

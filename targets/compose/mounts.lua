@@ -2,6 +2,8 @@
 local core = ...
 local findings = core.module "targets/translation/findings"
 
+local secrets = {} -- as in a target file
+
 local function is_below(path, folder) return (path .. "/"):sub(1, #folder + 1) == folder .. "/" end
 
 -- Looks at the name, too, so that a file is refused also on a machine without Docker.
@@ -84,6 +86,7 @@ end
 
 --| @term secrets
 --| In a Compose file, `secrets` and `configs` become read-only files, from `file`, `content` or `environment`.
+--| harrow [masks](kubernetes.md#secrets) the values of secrets.
 --| @alias configs
 local function file_mount(project, service, key, given, folder)
   local declared, target = (project[key] or {})[given.source], given.target or given.source
@@ -91,6 +94,7 @@ local function file_mount(project, service, key, given, folder)
   if not declared then return nil end
   target = target:find("^/") and target or folder .. target
   if declared.file then
+    if key == "secrets" then secrets[given.source] = { file = absolute(declared.file) } end
     return bind_mount(service, key, { source = declared.file, target = target, read_only = true })
   end
 
@@ -99,6 +103,7 @@ local function file_mount(project, service, key, given, folder)
     findings.refuse(service.place, key, "%s comes from the variable %s, which is not set", given.source,
       declared.environment)
   end
+  if key == "secrets" then secrets[given.source] = content end
   return { type = "text", target = target, content = content or "" } -- keys.lua refuses the other sources
 end
 
@@ -173,8 +178,10 @@ local function check_nesting(services)
   end
 end
 
+-- Returns the secrets that the services get.
 return function(project, services)
   for _, service in pairs(services) do service.fields.mounts = mounts_of(project, services, service) end
   check_sharing(services)
   check_nesting(services)
+  return secrets
 end

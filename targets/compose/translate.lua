@@ -224,7 +224,7 @@ for _, service in pairs(services) do
   translate_dependencies(project, services, service)
 end
 core.module "targets/compose/networks" (project, services)
-core.module "targets/compose/mounts" (project, services)
+file.secrets = target_text.with_secrets(file.secrets, core.module "targets/compose/mounts" (project, services))
 findings.stop_if_refused() -- before the images, which may take minutes to fetch
 
 local start_limit = START_LIMIT

@@ -4,7 +4,7 @@ local core = ...
 local findings = core.module "targets/translation/findings"
 local objects = core.module "targets/kubernetes/objects"
 local values = core.module "targets/kubernetes/values"
-local sources = { secrets = {} } -- the values of Secrets that any container gets, as keys
+local sources = { secrets = {} } -- the values of the Secrets that containers refer to, by NAME/KEY
 
 local MACHINE = { cpu = "2", memory = "4Gi", ["ephemeral-storage"] = "16Gi" } -- for a container without limits
 
@@ -23,7 +23,11 @@ function sources.data(workload, kind, reference)
     data[key] = base64.decode((text:gsub("[\r\n]", ""))) or values.refuse(encoded, key, "expected base64")
   end
   for key, text in pairs(object.stringData or kind == "ConfigMap" and object.data or {}) do data[key] = text end
-  for _, text in pairs(kind == "Secret" and data or {}) do sources.secrets[text] = true end
+  for key, text in pairs(kind == "Secret" and data or {}) do
+    local label = name .. "/" .. key
+    if (sources.secrets[label] or text) ~= text then label = workload.namespace .. "/" .. label end
+    sources.secrets[label] = not text:find("%z") and text or nil -- no container gets a binary value
+  end
   return data
 end
 

@@ -207,6 +207,10 @@ int step_probe_call(lua_State *L); /* takes a struct work, and sets its result *
 /* routes_field.c. Reads `routes` of the file's table on top of the stack, after its services. */
 void routes_read(const struct schema_reader *r, struct third_party_target *t);
 
+/* secrets_field.c. The second lets the items match masked messages. */
+void secrets_read(const struct schema_reader *r, void *unused);
+void secrets_mask_allowed_failures(struct third_party_target *t);
+
 /* services.c. If the file's table on top of the stack has `services`, adds the fields that they stand for. */
 void services_open(lua_State *L);
 void services_read(lua_State *L, struct third_party_target *t); /* after the file's own fields */

@@ -8,6 +8,7 @@
 #include "base/cluster/operations.h"
 #include "base/lua/exact_json.h"
 #include "base/lua/number.h"
+#include "base/secrets.h"
 
 #define LIST_SIZE_MAX 1000000
 #define DEPTH_MAX 16
@@ -270,7 +271,9 @@ static bool is_read(const char *f) {
 
 void work_fail(struct work *w, enum third_party_status status, const char *reason) {
     w->status = status;
-    w->reason = arena_copy(&w->memory, reason, strlen(reason) + 1);
+    char *copy = arena_copy(&w->memory, reason, strlen(reason) + 1);
+    secrets_hide(copy, strlen(copy));
+    w->reason = copy;
     w->error_kind = ERROR_OTHER;
 }
 

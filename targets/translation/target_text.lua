@@ -26,6 +26,13 @@ function target_text.shorten(name, taken)
   return short
 end
 
+-- Returns the field `secrets`: those that the user has given in x-harrow, and those that the translation has found.
+function target_text.with_secrets(given, found)
+  if given ~= nil and type(given) ~= "table" then return given end -- the target file's reader refuses it
+  for key, value in pairs(given or {}) do found[found[key] and "x-harrow/" .. key or key] = value end
+  return next(found) and found
+end
+
 -- Since its keys are quoted, harrow finds no line for an error in a field. That would be a line of this text, and not
 -- of the user's file.
 function target_text.of(file, origin)

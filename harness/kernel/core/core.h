@@ -10,6 +10,7 @@
 #pragma once
 
 #include "base/cluster/node_names.h"
+#include "base/secrets.h"
 #include "harness/kernel/kernel.h"
 #include "nemesis/process/process.h"
 #include "nemesis/switch/endpoints.h"
@@ -29,6 +30,7 @@ struct kernel {
     bool halted; /* a FINDING_STANDSTILL has ended the run */
     void (*line)(void *ctx, const char *text);
     void *line_ctx;
+    struct secret_stream printed[KERNEL_HOSTS_MAX]; /* masks the output that the trace shows */
 
     /* The state of the other parts. Each defines its own, so a lower part cannot look into it. */
     struct tracer *tracer;

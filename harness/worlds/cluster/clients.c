@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/secrets.h"
 #include "history/lists.h"
 #include "history/span_ids.h"
 
@@ -88,15 +89,46 @@ static struct third_party_value to_third_party(const struct history *h, struct v
     return (struct third_party_value){THIRD_PARTY_LIST, .list = list, .list_size = v.size};
 }
 
-/* Converts a value for the history. Needs no limits: the pool of calls has refused lists that are too long or deep. */
-static struct value from_third_party(struct history *h, const struct third_party_value *v) {
+/* Returns the text of a string or of JSON with its secrets masked. */
+static struct bytes masked_text(const struct third_party_value *v, struct buffer *copy) {
+    return v->kind == THIRD_PARTY_JSON ? secrets_hidden_in_json(v->string, copy) : secrets_hidden(v->string, copy);
+}
+
+static bool has_secret(const struct third_party_value *v, struct buffer *scratch) {
+    if (v->kind == THIRD_PARTY_STRING || v->kind == THIRD_PARTY_JSON)
+        return masked_text(v, scratch).data != v->string.data;
+    for (uint32_t i = 0; v->kind == THIRD_PARTY_LIST && i < v->list_size; i++)
+        if (has_secret(&v->list[i], scratch)) return true;
+    return false;
+}
+
+/* A read must return what was written, so results cannot be masked once a request has had a secret. */
+static void note_sent_secret(struct world *w, const struct third_party_call *call) {
+    struct buffer scratch = {0};
+    struct third_party_value key = {THIRD_PARTY_STRING, .string = bytes_of(call->key, call->key_size)};
+    if (has_secret(&key, &scratch) || has_secret(&call->argument, &scratch)) world_note(w, NOTE_SENT_SECRET);
+    buffer_free(&scratch);
+}
+
+static bool masks_results(const struct world *w) {
+    if (!secrets_exist()) return false;
+    for (size_t i = 0; i < w->caveats.notes.count; i++)
+        if (w->caveats.notes.items[i].kind == NOTE_SENT_SECRET) return false;
+    return true;
+}
+
+/* Converts a value for the history, and masks it if there is a `scratch`. Needs no limits: the pool of calls has
+ * refused lists that are too long or deep. */
+static struct value from_third_party(struct history *h, const struct third_party_value *v, struct buffer *scratch) {
     if (!v || v->kind == THIRD_PARTY_NIL) return VALUE_OF_NIL;
     if (v->kind == THIRD_PARTY_INT) return VALUE_OF_INT(v->integer);
-    if (v->kind == THIRD_PARTY_STRING)
-        return (struct value){.kind = VALUE_STRING, .string = history_intern_bytes(h, v->string)};
-    if (v->kind == THIRD_PARTY_JSON) return history_json(h, v->string);
+    if (v->kind != THIRD_PARTY_LIST) {
+        struct bytes text = scratch ? masked_text(v, scratch) : v->string;
+        if (v->kind == THIRD_PARTY_JSON) return history_json(h, text);
+        return (struct value){.kind = VALUE_STRING, .string = history_intern_bytes(h, text)};
+    }
     struct value *elements = xmalloc((v->list_size + 1) * sizeof *elements);
-    for (uint32_t i = 0; i < v->list_size; i++) elements[i] = from_third_party(h, &v->list[i]);
+    for (uint32_t i = 0; i < v->list_size; i++) elements[i] = from_third_party(h, &v->list[i], scratch);
     struct value list = history_list(h, elements, v->list_size);
     free(elements);
     return list;
@@ -279,6 +311,7 @@ static void call_target(struct cluster_client *c) {
     uint64_t now = world_now_ns(&cluster->world);
     struct arena arena = {.block_size = 4096};
     struct third_party_call call = call_of(h, &c->op, &arena);
+    if (secrets_exist()) note_sent_secret(&cluster->world, &call);
     call.node = c->asked;
     call.timeout_ns = c->deadline_ns > now ? c->deadline_ns - now : 0;
     if (cluster->config.traceparent && c->op.op < h->count) {
@@ -329,7 +362,9 @@ static void on_refused(struct cluster_client *c) {
 static struct value result_for_history(const struct cluster_client *c, const struct third_party_value *result) {
     if (!operation_answers(c->op.f)) return c->op.argument;
     struct history *h = c->cluster->world.caller.history;
-    struct value value = from_third_party(h, result);
+    struct buffer scratch = {0};
+    struct value value = from_third_party(h, result, masks_results(&c->cluster->world) ? &scratch : NULL);
+    buffer_free(&scratch);
     return value.kind == VALUE_LIST ? history_list_share(h, c->op.key, value) : value;
 }
 

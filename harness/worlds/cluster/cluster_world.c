@@ -93,15 +93,20 @@ static void on_output(void *ctx) {
 }
 
 /* What a node prints between a power cut and its death is about a disk without power, and no failure. */
-static void add_output(void *ctx, uint8_t node, int log, struct bytes text, uint64_t time_ns, bool powerless) {
+static void add_output(void *ctx, uint8_t node, const struct host_log *log, struct bytes text, uint64_t time_ns,
+                       bool powerless) {
     struct cluster *c = ctx;
     log_times_read(c);
     if (powerless) inside_read(c);
-    ssize_t written = write(log, text.data, text.size);
-    if (written != (ssize_t)text.size)
-        machine_check(&c->machine, c->config.output.folder, written < 0 ? errno : ENOSPC);
+    int error = log_mask_write(log->mask, log->fd, text);
+    if (error) machine_check(&c->machine, c->config.output.folder, error);
     if (powerless) inside_skip(c, 1u << node);
     log_times_read_node(c, node, c->start_ns && time_ns > c->start_ns ? time_ns - c->start_ns : 0);
+}
+
+static void on_program_exit(void *ctx, uint8_t node, uint8_t program, int status) {
+    log_mask_end_line(((struct cluster *)ctx)->host->node[node].log[program].mask); /* its last words may be cut */
+    node_on_exit(ctx, node, program, status);
 }
 
 static void begin_recovery(struct cluster *c) {
@@ -310,7 +315,7 @@ int cluster_open_host(struct cluster *c, host_maker *make_host, struct error *e)
                              &c->machine,
                              c,
                              on_timer,
-                             node_on_exit,
+                             on_program_exit,
                              on_calls,
                              on_step,
                              on_output,

@@ -11,6 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/file.h"
+#include "base/secrets.h"
 #include "base/text.h"
 #include "nemesis/process/process.h"
 #include "targets/runtime/target_file.h"
@@ -78,8 +80,10 @@ struct inside {
     struct map64 assertions;                /* for each failed one, one more than the time at which it was last kept */
     struct moment_waiters waiters;
     bool timer_set, setup_is_complete;
+    bool removes_folders;     /* they are in the run directory, and programs may have written secrets there */
     bool rereads;             /* harrow is reading a file of assertions for the second time */
     struct buffer plain;      /* the current log line without its colours */
+    struct buffer unmasked;   /* the current log line with its secrets */
     char *variables[2];       /* those that inside_follow returned last */
     struct error first_error; /* the first line of any node that looks like one, before the run begins */
 };
@@ -106,11 +110,17 @@ void inside_close(struct cluster *c) {
     struct inside *in = c->inside;
     if (!in) return;
     free_files(&in->files);
-    for (size_t node = 0; node < NODES_MAX; node++)
-        for (size_t program = 0; program < PROGRAMS_MAX; program++) free(in->folders[node][program]);
+    for (size_t node = 0; node < NODES_MAX; node++) {
+        for (size_t program = 0; program < PROGRAMS_MAX; program++) {
+            char *folder = in->folders[node][program];
+            if (folder && in->removes_folders) folder_remove(folder);
+            free(folder);
+        }
+    }
     map64_free(&in->assertions);
     log_matcher_free(in->matcher);
     buffer_free(&in->plain);
+    buffer_free(&in->unmasked);
     free(in->waiters.list);
     free(in->variables[0]);
     free(in->variables[1]);
@@ -194,6 +204,10 @@ static void add_assertion_failure(struct cluster *c, const struct followed_file 
     }
 }
 
+static struct error quoted_field(const json_t *object, const char *key) {
+    return message_text(bytes_str(json_text_at(object, key)));
+}
+
 static void add_broken(struct cluster *c, const struct followed_file *file, const json_t *a, const char *how) {
     const json_t *place = json_object_get(a, "location"), *details = json_object_get(a, "details");
     struct buffer text = {0};
@@ -201,15 +215,16 @@ static void add_broken(struct cluster *c, const struct followed_file *file, cons
     struct error quoted = message_text(message);
     buffer_printf(&text, "\"%.*s\" %s", utf8_prefix(quoted.text, FIELD_BYTES_MAX), quoted.text, how);
     if (*json_text_at(place, "file"))
-        buffer_printf(&text, " at %.*s:%.0f", FIELD_BYTES_MAX, json_text_at(place, "file"),
+        buffer_printf(&text, " at %.*s:%.0f", FIELD_BYTES_MAX, quoted_field(place, "file").text,
                       json_number_at(place, "begin_line"));
     if (*json_text_at(place, "function"))
-        buffer_printf(&text, " in %.*s", FIELD_BYTES_MAX, json_text_at(place, "function"));
+        buffer_printf(&text, " in %.*s", FIELD_BYTES_MAX, quoted_field(place, "function").text);
     struct node_failure f = failure_in(file, FAILURE_ASSERTION);
     f.summary_size = text.size;
     char *values = json_object_size(details) ? shorten_json_numbers(json_dumps(details, JSON_COMPACT)) : NULL;
     f.subject = (uint8_t)subject_of_message(message);
     if (values && f.subject == SUBJECT_OTHER) f.subject = (uint8_t)subject_of_message(bytes_str(values));
+    if (values) secrets_hide(values, strlen(values));
     if (values) buffer_printf(&text, "; details: %.*s", utf8_prefix(values, FIELD_BYTES_MAX), values);
     add_assertion_failure(c, file, f, (char *)text.data, values && strlen(values) > FIELD_BYTES_MAX);
     free(values);
@@ -231,8 +246,12 @@ static bool on_assertion(struct cluster *c, const struct followed_file *file, co
     if (hit && unreachable) add_broken(c, file, a, "was reached");
     if (hit && always && !holds) add_broken(c, file, a, "is false");
     /* An "always" that no run reaches has tested nothing, unless it is declared as "always or unreachable". */
-    if (always ? !json_is_false(must_hit) : !unreachable)
-        history_moment(c->world.caller.history, json_text_at(a, "message"), hit && (always || holds));
+    if (always ? json_is_false(must_hit) : unreachable) return true;
+
+    char *moment = xstrdup(json_text_at(a, "message"));
+    secrets_hide(moment, strlen(moment));
+    history_moment(c->world.caller.history, moment, hit && (always || holds));
+    free(moment);
     return true;
 }
 
@@ -312,9 +331,10 @@ void inside_on_event(struct cluster *c, uint8_t node, const char *event, struct 
     }
 }
 
-static void on_failure_line(struct cluster *c, const struct followed_file *log, bool is_default, struct bytes line) {
+static void on_failure_line(struct cluster *c, const struct followed_file *log, bool is_default,
+                            enum failure_subject subject, struct bytes line) {
     struct node_failure f = failure_in(log, is_default ? FAILURE_PANIC : FAILURE_LINE);
-    f.subject = (uint8_t)subject_of_message(line);
+    f.subject = (uint8_t)subject;
     f.program = log->program;
     f.log_offset = (uint64_t)log->line_offset;
     size_t tail = line.size > LOG_WINDOW_BYTES ? QUOTED_BYTES_MAX / 2 : 0;
@@ -346,13 +366,26 @@ static uint64_t match_line(struct cluster *c, const struct followed_file *log, s
     return matches;
 }
 
-static void on_log_line(struct cluster *c, const struct followed_file *log, struct bytes line) {
+/* Returns NULL if there are no secrets, or if another program has taken the place of the one that wrote the log. */
+static struct log_mask *mask_of(const struct cluster *c, const struct followed_file *f) {
+    const struct host_log *log = &c->host->node[f->node].log[f->program];
+    return f->is_log && log->mask && strcmp(log->path, f->path) == 0 ? log->mask : NULL;
+}
+
+/* Decides by the line as the program printed it, and quotes the masked one. A pattern may also expect the asterisks. */
+static void on_log_line(struct cluster *c, const struct followed_file *log, struct bytes masked) {
     struct inside *in = c->inside;
-    if (line.data[line.size - 1] == '\r') line.size--;
+    if (masked.data[masked.size - 1] == '\r') masked.size--;
+    struct bytes line = log_mask_restore(mask_of(c, log), log->line_offset, masked, &in->unmasked);
     if (c->target->routed) inside_on_event(c, log->node, EVENT_LOGS, line);
     struct bytes plain = without_colours(line, &in->plain);
     if (c->driver->on_log_line) c->driver->on_log_line(c, log->node, plain, log->loss, log->seen.time_ns);
     uint64_t matches = match_line(c, log, line) | (plain.size < line.size ? match_line(c, log, plain) : 0);
+    enum failure_subject subject = matches || line.data != masked.data ? subject_of_message(plain) : SUBJECT_OTHER;
+    if (line.data != masked.data) {
+        plain = without_colours(masked, &in->plain);
+        matches |= match_line(c, log, masked) | match_line(c, log, plain);
+    }
     for (uint32_t i = 0; i < in->patterns->count; i++) {
         if (in->patterns->items[i].exempt >> log->node & 1) continue;
         if (line.size > LOG_WINDOW_BYTES && in->patterns->items[i].kind == LOG_FAILURE)
@@ -361,7 +394,7 @@ static void on_log_line(struct cluster *c, const struct followed_file *log, stru
         if (in->patterns->items[i].kind == LOG_MOMENT)
             inside_on_moment(c, log->node, in->patterns->items[i].moment);
         else
-            on_failure_line(c, log, in->patterns->items[i].kind == LOG_DEFAULT_FAILURE, plain);
+            on_failure_line(c, log, in->patterns->items[i].kind == LOG_DEFAULT_FAILURE, subject, plain);
     }
 }
 
@@ -512,6 +545,7 @@ void inside_skip(struct cluster *c, uint32_t nodes) {
         struct followed_file *f = &c->inside->files.list[i];
         if (!(nodes >> f->node & 1)) continue;
         end_line(c, f, false);
+        log_mask_end_line(mask_of(c, f));
         seek(f, size_of(f->path));
     }
 }
@@ -519,6 +553,7 @@ void inside_skip(struct cluster *c, uint32_t nodes) {
 /* Reads the rest of a file, whose last line may lack its end. Reads a file of assertions once more as a whole,
  * because a child of the program may have rewritten it. */
 static void read_to_end(struct cluster *c, struct followed_file *f) {
+    log_mask_end_line(mask_of(c, f));
     read_new_lines(c, f);
     end_line(c, f, false);
     if (f->is_log) return;
@@ -559,6 +594,7 @@ void inside_finish_command(struct cluster *c, struct command_assertions *a) {
 static void follow_log(struct cluster *c, uint8_t node, uint8_t program) {
     const char *path = c->host->node[node].log[program].path;
     struct followed_file *log = find_file(&c->inside->files, path);
+    log_mask_keep_replaced(c->host->node[node].log[program].mask);
     if (log) {
         read_to_end(c, log);
         log->program = program;
@@ -600,6 +636,7 @@ const char **inside_follow(struct cluster *c, uint8_t node, uint8_t program, con
         folder ? xformat("ANTITHESIS_SDK_LOCAL_OUTPUT=%s%s/%s", own, suffix, host_assertion_files[1]) : NULL;
     free(in->folders[node][program]);
     in->folders[node][program] = folder;
+    in->removes_folders = h->real_time && secrets_exist();
     free(suffix);
     return environment_join((const char *const[]){in->variables[0], in->variables[1], NULL}, env);
 }

@@ -9,7 +9,9 @@
 #include <unistd.h>
 
 #include "base/cluster/routes.h"
+#include "base/file.h"
 #include "base/program.h"
+#include "base/secrets.h"
 #include "harness/worlds/hosts/platform.h"
 
 const char *const host_assertion_files[HOST_ASSERTION_FILES] = {"sdk.jsonl", "local.jsonl"};
@@ -52,6 +54,7 @@ int host_make_folder(const char *path, struct error *e) {
 
 int host_open_log_file(struct host_log *log, char *path, struct error *e) {
     *log = (struct host_log){path, open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644)};
+    if (log->fd >= 0) log->mask = log_mask_new(log->fd);
     return log->fd < 0 ? error_set(e, "cannot write %s: %s", path, strerror(errno)) : 0;
 }
 
@@ -86,9 +89,19 @@ static void save_platform(const struct host *h, const char *temporary) {
     platform_save(h->libraries, h->user.config->output.folder, temporary);
 }
 
+/* In real time, the files that a node got as text mounts are in the run directory. */
+static void remove_text_mounts(const struct host *h, uint8_t node) {
+    const char *folder = h->layout.nodes[node].folder;
+    if (!secrets_exist() || !h->real_time || node >= h->layout.size || !*folder) return;
+    char *path = xformat("%s.texts", folder);
+    folder_remove(path);
+    free(path);
+}
+
 void host_close_nodes(struct host *h, const char *temporary) {
     for (struct host_node *n = h->node; n < h->node + NODES_MAX; n++) {
         host_close_container(h, (uint8_t)(n - h->node));
+        remove_text_mounts(h, (uint8_t)(n - h->node));
         if (n->filesystem) filesystem_free(n->filesystem);
         for (struct host_log *log = n->log; log < n->log + PROGRAMS_MAX; log++) host_close_log(log);
         for (size_t i = 0; i < HOST_OPENED_FILES_MAX; i++) free(n->opened[i].path);

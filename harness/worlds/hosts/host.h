@@ -25,6 +25,7 @@ struct machine {
     struct error handicap; /* what may end a correct node, such as a low hard limit; or empty */
 };
 
+struct host_log;
 struct host_user { /* the run that a host serves; the host owns none of these */
     const struct world_config *config;
     const struct target *target;
@@ -39,7 +40,8 @@ struct host_user { /* the run that a host serves; the host owns none of these */
     void (*on_step)(void *ctx, uint8_t node); /* in simulated time: it has run, and the clock has not advanced since */
     void (*on_output)(void *ctx);             /* only with stops.prompt_logs: a program may just have printed a line */
     /* Adds to a log what a program on another machine printed at that time, with `powerless` after a power cut. */
-    void (*add_output)(void *ctx, uint8_t node, int log, struct bytes text, uint64_t time_ns, bool powerless);
+    void (*add_output)(void *ctx, uint8_t node, const struct host_log *log, struct bytes text, uint64_t time_ns,
+                       bool powerless);
     uint32_t elsewhere; /* mask of the endpoints that are on other machines */
     /* Reports the crash of a program's descendant. A host that sees stacks also reports that of the program itself,
      * before its exit. May be NULL. */
@@ -183,6 +185,7 @@ struct host {
             int fd;                    /* for the program's standard output and error */
             struct log_pipe *pipe;     /* NULL unless host_log_pipe has made one */
             struct sealed_log *sealed; /* NULL unless host_seal_log has replaced `fd` */
+            struct log_mask *mask;     /* NULL unless there are secrets */
             off_t tail_bytes; /* if not 0, only so many last bytes are kept, and the file has a hole before them */
         } log[PROGRAMS_MAX];
         struct filesystem *filesystem; /* the node's disk; NULL if it is a plain folder */
@@ -260,6 +263,16 @@ static inline const char *disk_of(const struct host *h, uint8_t node) {
     const struct third_party_node *place = &h->layout.nodes[node];
     return *place->disk ? place->disk : place->folder;
 }
+
+/* log_mask.c. Each accepts NULL, which log_mask_new returns if there are no secrets. */
+struct log_mask *log_mask_new(int file);
+/* Appends to the log's file, but may hold back the end of an unfinished line. Returns 0 or an errno value. */
+int log_mask_write(struct log_mask *m, int file, struct bytes text);
+void log_mask_end_line(struct log_mask *m);      /* writes what it has held back */
+void log_mask_keep_replaced(struct log_mask *m); /* from now on, for log_mask_restore */
+/* Returns the line at this offset as the program printed it. Lines must come in order, and each only once. */
+struct bytes log_mask_restore(struct log_mask *m, off_t offset, struct bytes line, struct buffer *copy);
+void log_mask_free(struct log_mask *m);
 
 /* log_pipe.c */
 int host_log_pipe(struct host_log *log, struct error *e); /* returns a descriptor that leads to the log, or -1 */

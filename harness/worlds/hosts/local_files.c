@@ -9,6 +9,7 @@
 
 #include "base/file.h"
 #include "base/program.h"
+#include "base/text.h"
 
 static int make_data_folder(const struct host *h, uint8_t node, struct error *e) {
     if (!h->user.target->has_data_folder) return 0;
@@ -73,7 +74,8 @@ static int lose_power(struct host *h, uint8_t node, const struct disk_request *r
     const struct file_loss *losses = filesystem_losses(f, &count);
     for (size_t i = 0; i < count; i++) {
         const struct file_loss *l = &losses[i];
-        json_t *o = json_pack("{s:o, s:o, s:I, s:I}", "file", json_text(l->path), "what", describe_loss(l),
+        struct error path = message_text(bytes_str(l->path));
+        json_t *o = json_pack("{s:o, s:o, s:I, s:I}", "file", json_text(path.text), "what", describe_loss(l),
                               "writes_lost", (json_int_t)l->writes_lost, "writes_torn", (json_int_t)l->writes_torn);
         world_sample_json(h->user.world, world_now_ns(h->user.world), SAMPLE_LOSS, node, o);
     }

@@ -14,7 +14,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/secrets.h"
 #include "base/thread.h"
 
 #define PIPE_BYTES (256 << 10)   /* so that a burst of output need not wait for the thread */
@@ -27,19 +26,12 @@ struct sealed_log {
 
 struct log_pipe {
     int ends[2], file, stop;
+    struct log_mask *mask;
     off_t tail_bytes; /* as in struct host_log */
     atomic_int error; /* of a write to the file */
     pthread_t thread;
     pthread_mutex_t lock; /* held from a read until its bytes are in the file */
 };
-
-/* Returns 0 or an errno value. */
-static int append(int file, char *at, ssize_t size) {
-    secrets_hide(at, (size_t)size);
-    for (ssize_t written; size > 0; at += written, size -= written)
-        if ((written = write(file, at, (size_t)size)) <= 0) return written ? errno : ENOSPC;
-    return 0;
-}
 
 /* Frees the whole pieces before the tail of a file. Returns where the tail begins. */
 static off_t free_before_tail(int file, off_t tail_bytes) {
@@ -50,11 +42,16 @@ static off_t free_before_tail(int file, off_t tail_bytes) {
     return start;
 }
 
-void host_trim_log(const struct host_log *log) {
-    if (log->sealed) free_before_tail(log->fd, log->tail_bytes);
+/* The buffer is not masked yet. It keeps more than the tail, so that no secret is cut where readers begin. */
+static off_t trim_sealed(const struct host_log *log) {
+    return free_before_tail(log->fd, log->tail_bytes && log->mask ? log->tail_bytes + RELEASED_BYTES : log->tail_bytes);
 }
 
-/* Takes only what the pipe holds now, so that a flood cannot keep the caller here. One read splits no secret. */
+void host_trim_log(const struct host_log *log) {
+    if (log->sealed) trim_sealed(log);
+}
+
+/* Takes only what the pipe holds now, so that a flood cannot keep the caller here. */
 static void drain(struct log_pipe *p) {
     int left = 0;
     pthread_mutex_lock(&p->lock);
@@ -62,7 +59,7 @@ static void drain(struct log_pipe *p) {
     if (left > 0) {
         char *block = xmalloc((size_t)left);
         ssize_t got = read(p->ends[0], block, (size_t)left);
-        int error = got <= 0 || p->file < 0 ? 0 : append(p->file, block, got);
+        int error = got <= 0 || p->file < 0 ? 0 : log_mask_write(p->mask, p->file, bytes_of(block, (size_t)got));
         if (error) p->error = error;
         free(block);
     }
@@ -93,6 +90,7 @@ int host_log_pipe(struct host_log *log, struct error *e) {
     *p = (struct log_pipe){
         .ends = {-1, -1}, .file = log->fd, .stop = eventfd(0, EFD_CLOEXEC), .lock = PTHREAD_MUTEX_INITIALIZER};
     p->tail_bytes = log->tail_bytes;
+    p->mask = log->mask;
     bool failed = p->stop < 0 || pipe2(p->ends, O_CLOEXEC) || fcntl(p->ends[0], F_SETFL, O_NONBLOCK);
     int error = failed ? errno : thread_start(&p->thread, copy_output, p);
     if (error) {
@@ -125,15 +123,12 @@ int host_seal_log(struct host_log *log, struct error *e) {
 static int copy_sealed(const struct host_log *log) {
     struct sealed_log *s = log->sealed;
     char block[1 << 14];
-    off_t pieces = s->copied / RELEASED_BYTES, tail_start = free_before_tail(log->fd, log->tail_bytes);
+    off_t pieces = s->copied / RELEASED_BYTES, tail_start = trim_sealed(log);
     if (tail_start > s->copied && ftruncate(s->file, s->copied = tail_start)) return errno;
 
     int error = 0;
-    for (ssize_t got; !error && (got = pread(log->fd, block, sizeof block, s->copied)) > 0; s->copied += got) {
-        const char *newline = got == sizeof block ? memrchr(block, '\n', sizeof block) : NULL;
-        if (newline) got = newline + 1 - block; /* so that no secret is split */
-        error = append(s->file, block, got);
-    }
+    for (ssize_t got; !error && (got = pread(log->fd, block, sizeof block, s->copied)) > 0; s->copied += got)
+        error = log_mask_write(log->mask, s->file, bytes_of(block, (size_t)got));
     if (s->copied / RELEASED_BYTES > pieces)
         fallocate(log->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, s->copied);
     return error;
@@ -156,6 +151,7 @@ bool host_release_log(struct host_log *log) {
         p->ends[1] = -1;
         drain(p);
         pthread_mutex_lock(&p->lock);
+        log_mask_end_line(p->mask);
         p->file = -1;
         pthread_mutex_unlock(&p->lock);
     }
@@ -173,8 +169,9 @@ void host_close_log(struct host_log *log) {
         pthread_join(log->pipe->thread, NULL);
         free_pipe(log->pipe);
     }
+    if (log->sealed) copy_sealed(log);
+    log_mask_free(log->mask);
     if (log->sealed) {
-        copy_sealed(log);
         close(log->sealed->file);
         free(log->sealed);
     }

@@ -11,6 +11,7 @@
 #include "base/lua/bundle.h"
 #include "base/lua/inherit.h"
 #include "base/lua/order.h"
+#include "base/secrets.h"
 #include "targets/runtime/modules/client_program.h"
 
 static int raise_undeclared_global(lua_State *L) {
@@ -48,7 +49,10 @@ static int print_to_stderr(lua_State *L) {
     }
     luaL_pushresult(&b);
     bool has_nul = strlen(lua_tostring(L, -1)) < lua_rawlen(L, -1);
-    fprintf(stderr, "%s\n", has_nul ? message_on_top(L).text : lua_tostring(L, -1));
+    char *line = xstrdup(has_nul ? message_on_top(L).text : lua_tostring(L, -1));
+    secrets_hide(line, strlen(line));
+    fprintf(stderr, "%s\n", line);
+    free(line);
     return 0;
 }
 

@@ -28,8 +28,9 @@ struct child_process {
     struct tool_process process;
     int ends[3]; /* harrow's ends of the program's three streams; each is -1 if closed */
     struct buffer out[2];
-    size_t written;           /* bytes of the input that were written */
-    size_t logged;            /* bytes at the start of the standard error's buffer that are in the log */
+    size_t written; /* bytes of the input that were written */
+    size_t logged;  /* bytes at the start of the standard error's buffer that are in the log */
+    struct secret_stream log;
     struct client_event exit; /* what is known so far, in case it is a client program */
 };
 
@@ -38,7 +39,18 @@ static void close_child_fd(struct child_process *r, int i) {
     r->ends[i] = -1;
 }
 
+static void log_piece(struct child_process *r, struct bytes piece, bool is_end) {
+    struct bytes text = secret_stream_pass(&r->log, piece, is_end);
+    if (!text.size) return;
+    char name[24] = "programs";
+    if (r->state->client) snprintf(name, sizeof name, "client%u", r->state->client);
+    client_log_append(r->state->cluster, name, text);
+    last_words_add(&r->exit.log, text);
+}
+
 static void stop_child(struct child_process *r) {
+    log_piece(r, (struct bytes){0}, true);
+    secret_stream_free(&r->log);
     for (int i = 0; i < 3; i++) close_child_fd(r, i);
     tool_kill(&r->process);
     buffer_free(&r->out[0]);
@@ -220,7 +232,8 @@ static int process_run(lua_State *L) {
     }
     lua_pushinteger(L, status);
     for (int i = 0; i < 2; i++) {
-        if (r->out[i].size) secrets_hide((char *)r->out[i].data, r->out[i].size);
+        /* The output of a program that has succeeded is data. A message may quote a part of any other. */
+        if (status || i == ERRORS - 1) secrets_hide(r->out[i].data, r->out[i].size);
         push_first(L, &r->out[i], r->out[i].size);
     }
     stop_child(r);
@@ -242,16 +255,10 @@ static int process_start_lua(lua_State *L) {
 
 /* Appends what is new on the standard error to the log in the run's folder, and keeps only its end. */
 static void log_errors(struct child_process *r) {
-    const struct state *s = r->state;
     struct buffer *b = &r->out[ERRORS - 1];
     read_output(r, ERRORS);
-    if (b->size > r->logged) {
-        struct bytes text = bytes_of(b->data + r->logged, b->size - r->logged);
-        char name[24] = "programs";
-        if (s->client) snprintf(name, sizeof name, "client%u", s->client);
-        client_log_append(s->cluster, name, text);
-        last_words_add(&r->exit.log, text);
-    }
+    log_piece(r, b->size > r->logged ? bytes_of(b->data + r->logged, b->size - r->logged) : (struct bytes){0},
+              r->ends[ERRORS] < 0);
     if (b->size > ERRORS_KEPT_BYTES) { /* what is kept begins at a line, unless the last one is too long */
         size_t cut = b->size - ERRORS_KEPT_BYTES, line = first_line_size(b, cut - 1);
         drop_first(b, line && line < b->size ? line : cut);

@@ -16,6 +16,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/secrets.h"
 #include "targets/runtime/tool.h"
 
 #define READ_CHUNK_BYTES 65536
@@ -50,6 +51,7 @@ struct shared_program {
     uint64_t give_up_ns;           /* when the program must be ready, or must have exited; otherwise UINT64_MAX */
     struct buffer greeting, stray; /* its first line, and one that answers no request; each with its newline */
     struct buffer input, output, last_words, crash;
+    struct secret_stream log;
     uint64_t last_id;
     struct unanswered *unanswered;
     size_t unanswered_count, unanswered_capacity;
@@ -159,11 +161,16 @@ static void read_answers(struct shared_program *p) {
     if (p->socket_fd < 0 && p->give_up_ns > now_of(p) + EXIT_NS) p->give_up_ns = now_of(p) + EXIT_NS;
 }
 
+static void log_piece(struct shared_program *p, struct bytes piece, bool is_end) {
+    struct bytes text = secret_stream_pass(&p->log, piece, is_end);
+    client_log_append(&p->pool->cluster, "client", text);
+    last_words_add(&p->last_words, text);
+}
+
 static void read_log(struct shared_program *p) {
     struct buffer text = {0};
     while (text.size < THIRD_PARTY_ANSWER_BYTES_MAX && read_chunk(&p->log_fd, &text)) continue;
-    client_log_append(&p->pool->cluster, "client", bytes_in(&text));
-    last_words_add(&p->last_words, bytes_in(&text));
+    log_piece(p, bytes_in(&text), false);
     buffer_free(&text);
 }
 
@@ -208,6 +215,7 @@ static void end_program(struct shared_program *p, unsigned outcome, int status) 
     tool_kill(&p->process);
     close_fd(&p->socket_fd);
     close_fd(&p->log_fd);
+    log_piece(p, (struct bytes){0}, true);
     for (struct waiter *w = p->waiters; w < p->waiters + p->waiters_count; w++) {
         if (w->outcome == WAITER_WAITS) w->status = status;
         wake(w, outcome, bytes_in(&p->last_words));
@@ -225,6 +233,7 @@ static void on_exit_of_program(struct shared_program *p) {
         end_program(p, WAITER_LOST, 0);
         return;
     }
+    log_piece(p, (struct bytes){0}, true);
     copy_text(&x.log, bytes_in(&p->last_words));
     x.crash = p->crash;
     p->crash = (struct buffer){0};
@@ -303,6 +312,8 @@ void shared_program_close(struct third_party_pool *pool) {
     close_fd(&p->socket_fd);
     close_fd(&p->log_fd);
     close_fd(&p->wake_fd);
+    log_piece(p, (struct bytes){0}, true);
+    secret_stream_free(&p->log);
     struct buffer *buffers[] = {&p->command, &p->greeting, &p->stray, &p->input, &p->output, &p->last_words, &p->crash};
     for (size_t i = 0; i < sizeof buffers / sizeof *buffers; i++) buffer_free(buffers[i]);
     pthread_mutex_destroy(&p->lock);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/file.h"
+#include "base/secrets.h"
 
 #define LOG_NAME "target.log"
 #define HEAD_BYTES_MAX 100u
@@ -60,7 +61,10 @@ struct error reason_on_top(lua_State *L) {
     if (size <= WHOLE_BYTES_MAX) return message_text(text);
 
     struct error out;
+    struct buffer copy = {0};
+    text = secrets_hidden(text, &copy);
     error_set(&out, "%s [...]%s%s", message_text(head_of(text)).text, message_text(tail_of(text)).text,
               keep_whole(state_of(L), text) ? " (the run's " LOG_NAME " has the whole text)" : "");
+    buffer_free(&copy);
     return out;
 }

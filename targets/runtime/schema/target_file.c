@@ -6,7 +6,6 @@
 
 #include "base/file.h"
 #include "base/lua/bundle.h"
-#include "base/secrets.h"
 
 #define DEFAULT_START_LIMIT_NS (60 * NS_PER_S)
 
@@ -51,13 +50,6 @@ static void read_warnings(const struct schema_reader *r, void *unused) {
     schema_read_value(r, &list, &texts);
     const char *place = lua_pushfstring(r->L, "%s: ", state_of(r->L)->target->file_name);
     for (; *texts; texts++) target_warn(r->L, place, *texts);
-}
-
-static void read_secrets(const struct schema_reader *r, void *unused) {
-    static const struct schema_field list = {.type = SCHEMA_LIST, .item_size = sizeof(char *), .item = &word_item};
-    char **values = NULL;
-    schema_read_value(r, &list, &values);
-    for (; *values; values++) secrets_add(bytes_str(*values));
 }
 
 static const struct schema_field operation_item = {.type = SCHEMA_FUNCTION, .read = definition_read_line};
@@ -115,14 +107,13 @@ const struct schema_field target_fields[] = {
      *| Warnings that harrow prints once and repeats in each result.
      *| @example warnings = { "authentication is turned off in this test" } */
     {"warnings", SCHEMA_ANY, .read = read_warnings},
-    /*| @field Target.secrets string[]
-     *| Values that harrow replaces with asterisks in the output of nodes and commands.
+    /*| @field Target.secrets table<string|integer, string|{ file: string }>
+     *| Values that harrow [replaces with asterisks](kubernetes.md#secrets) before it stores or shows any output.
      *|
-     *| This happens before harrow stores or searches the output, so log patterns and `allowed_failures` see the
-     *| asterisks, too. A value is hidden only if it has at least four characters, is not part of a longer word, and is
-     *| printed in one piece. The copy of the target file in a run directory still has the values.
-     *| @example secrets = { "correct horse" } */
-    {"secrets", SCHEMA_ANY, .read = read_secrets},
+     *| An item is a value, or `{ file = PATH }`, which keeps the value out of the run's copy of the target file. A
+     *| relative path starts at the target file's directory. Warnings call an item by its key.
+     *| @example secrets = { password = "correct horse" } */
+    {"secrets", SCHEMA_ANY, .read = secrets_read},
     /*| @field Target.node fun(cluster: TargetCluster, node: Node): NodeCommand
      *| Returns [the command that starts a node](target-file.md#starting-a-node). harrow calls it before each start.
      *| @example node = function(cluster, node) return { argv = { "mydb", "--listen", node.address } } end */
@@ -688,6 +679,7 @@ static int read_target(lua_State *L) {
     routes_read(&r, t);
     check_member_fields(&r, t);
     check_known_causes(&r, &t->known);
+    secrets_mask_allowed_failures(t);
     for (size_t i = 0; i < t->upkeep_count; i++)
         if (!is_short_name(t->upkeep[i].name)) schema_fail(&r, "upkeep", "upkeep: a name has " SHORT_NAME_RULE);
     if (!t->operations_count && !t->services.count && !t->tests.is_given)

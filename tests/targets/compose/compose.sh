@@ -149,7 +149,7 @@ END
         expect_says "$world: nested folders get a warning" "$err" 'app, idle do not see .* changes to .*/src/start'
         capture cat store/s-*/{my_db,job,app-2}/log
         expect_said "$world: each service runs as the file says" 0 '^default in /srv$' '^job as 1234$' '^wrote$' \
-            '^app-2 as 0 in /src with \$x, "]]\\ \$\$, image and password$' \
+            '^app-2 as 0 in /src with \$x, "]]\\ \$\$, image and \*{8}$' \
             '^my.db store linked box shop-app-2 extra 172.20.0.5 '
         expect_none "$world: tty keeps stdin open" "$(grep '^ended' store/s-*/idle/log || true)"
         expect "$world: the user's folder is unchanged" [ ! -e src/new ]

@@ -260,6 +260,7 @@ static uint64_t time_zero(const struct world *w) {
 
 static void on_command_exit(void *preparer, uint8_t node, uint8_t program, int status) {
     struct preparer *w = preparer;
+    log_mask_end_line(w->host->node[node].log[program].mask);
     w->exited = true;
     w->status = status;
 }
@@ -511,8 +512,8 @@ static int prepare_on_own_host(const struct cluster *c, host_maker *make_host, s
     return failed ? -1 : 0;
 }
 
-static void add_command_output(void *preparer, uint8_t node, int log, struct bytes text, uint64_t time_ns,
-                               bool powerless) {
+static void add_command_output(void *preparer, uint8_t node, const struct host_log *log, struct bytes text,
+                               uint64_t time_ns, bool powerless) {
     const struct host_user *user = &((struct preparer *)preparer)->lender;
     user->add_output(user->ctx, node, log, text, time_ns, powerless);
 }

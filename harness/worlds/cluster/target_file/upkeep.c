@@ -2,6 +2,8 @@
  * run's log says how each one has ended, and the detail of its fault has its result. */
 #include "harness/worlds/cluster/target_file/internal.h"
 
+#include "base/secrets.h"
+
 #define TASK_TIMEOUT_NS (20 * NS_PER_S)
 _Static_assert(THIRD_PARTY_ARGUMENTS_BYTES_MAX <= TASK_ARGUMENTS_BYTES_MAX, "a fault has room for listed arguments");
 
@@ -103,7 +105,9 @@ static void record_result(struct cluster *c, struct task_run *run, struct bytes 
     struct history *h = c->world.caller.history;
     assert(run->fault < h->faults_count);
     struct fault_record *fault = &h->faults[run->fault];
-    run->text = history_intern_bytes(h, json);
+    struct buffer copy = {0};
+    run->text = history_intern_bytes(h, secrets_hidden_in_json(json, &copy));
+    buffer_free(&copy);
     char *detail =
         xformat("%s%s%s returned %s", history_text(h, fault->detail), *history_text(h, fault->detail) ? ", " : "",
                 services_node_name(&c->target->services, run->node).text, history_text(h, run->text));

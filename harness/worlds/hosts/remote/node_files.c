@@ -209,7 +209,7 @@ void files_on_output(struct peer *p, const struct link_message *m) {
     const struct host_log *log = &h->node[at.node].log[at.program];
     uint64_t time_ns = at.time_ns - (uint64_t)link_status(p->link).offset_ns, now_ns = h->ops->now_ns(h);
     if (at.file == 0 && log->path)
-        h->user.add_output(h->user.ctx, at.node, log->fd, text, time_ns < now_ns ? time_ns : now_ns,
+        h->user.add_output(h->user.ctx, at.node, log, text, time_ns < now_ns ? time_ns : now_ns,
                            at.powerless && !f->closing);
     else if (at.file && at.file <= HOST_ASSERTION_FILES && folder)
         add_assertions(h, folder, host_assertion_files[at.file - 1], text);

@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/secrets.h"
 #include "harness/worlds/hosts/platform.h"
 #include "harness/worlds/hosts/simulated/simulated_internal.h"
 #include "nemesis/capture.h"
@@ -104,6 +105,7 @@ static void on_trace_line(void *ctx, const char *text) {
     const struct world *w = s->world;
     char *line = s->begun ? xformat("%12.6f  %s", (double)world_now_ns(w) / 1e9, text)
                           : xformat("start %.6f  %s", (double)kernel_now(s->kernel) / 1e9, text);
+    secrets_hide(line, strlen(line));
     world_trace(w, line);
     free(line);
 }

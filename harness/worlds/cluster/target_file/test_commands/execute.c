@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/program.h"
+#include "base/text.h"
 #include "nemesis/process/process.h"
 
 void test_count_moment(struct cluster *c, const struct test_command *command, uint64_t count) {
@@ -188,6 +189,7 @@ bool test_start(struct cluster *c, struct test_command *command, uint32_t except
 
     struct error e;
     if (spawn_command(c, slot, &e) == 0) return true;
+    e = message_text(bytes_str(e.text));
     make_printable(e.text);
     x->output = history_intern(h, e.text);
     record_end(c, slot, TEST_NOT_STARTED);

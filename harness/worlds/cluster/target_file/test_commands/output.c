@@ -78,16 +78,15 @@ struct reading { /* of the reports of one execution */
 static void add_failure(struct cluster *c, const char *test, const char *message, enum test_failure_kind kind) {
     struct test_events *events = &c->world.activity.tests;
     struct history *h = c->world.caller.history;
-    char *shown = xstrdup(message); /* it may come from a report, which is in no log */
-    secrets_hide(shown, strlen(shown));
     ARRAY_ROOM(events->failures, events->failures_count, tests_of(c)->failures_capacity);
-    events->failures[events->failures_count++] = (struct test_failure){
-        (uint32_t)events->count, *test ? history_intern(h, test) : NO_STRING, history_intern(h, shown), (uint8_t)kind};
-    free(shown);
+    events->failures[events->failures_count++] =
+        (struct test_failure){(uint32_t)events->count, *test ? history_intern(h, test) : NO_STRING,
+                              history_intern(h, message), (uint8_t)kind};
 }
 
 static void give_up_on(struct reading *r, const char *report, const char *why) {
     if (!*r->unreadable.text) error_set(&r->unreadable, "harrow cannot read %s: %s", report, why);
+    secrets_hide(r->unreadable.text, strlen(r->unreadable.text));
     make_printable(r->unreadable.text);
 }
 

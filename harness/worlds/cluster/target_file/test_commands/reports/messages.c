@@ -6,6 +6,8 @@
 #include <iconv.h>
 #include <stdlib.h>
 
+#include "base/secrets.h"
+
 #define TEST_BYTES_MAX 200
 
 struct line line_from(const char *at) {
@@ -77,6 +79,7 @@ char *report_text(struct bytes raw) {
 char *as_one_line(char *text, size_t bytes_max) {
     struct buffer line = {0};
     char *rest = text;
+    secrets_hide(text, strlen(text)); /* it may come from a report, which is in no log */
     for (const char *word; line.size < bytes_max && (word = strsep(&rest, " \t\r\n"));)
         if (*word) buffer_printf(&line, "%s%s", line.size ? " " : "", word);
     free(text);

@@ -1,0 +1,101 @@
+/* Reads the field `secrets` of a target file, and warns of the values that harrow cannot mask. */
+#include "targets/runtime/internal.h"
+
+#include <stdlib.h>
+
+#include "base/file.h"
+#include "base/secrets.h"
+
+#define FILE_BYTES_MAX (512u << 10) /* as for manifests */
+
+/*| @term masking [applications/compose-files]
+ *| How harrow masks the values of Kubernetes Secrets, Compose's `secrets`, and the field `secrets` of a target file.
+ *|
+ *| It masks each value, each of its lines, and the values in lines such as `KEY=value`, `key: value`, `key value` and
+ *| `db://user:password@host`. It finds them inside other text, with the escapes of JSON, C, URLs, XML and shells, and
+ *| in base64 and hex. Of a secret with more than 4 KiB, it finds only one encoding: the whole in base64. It does not
+ *| find compressed or encrypted text, or a number that an operation returns.
+ *|
+ *| A warning names each secret for which one of these rules applies:
+ *|
+ *| - A value of fewer than 4 bytes, not counting quotes and backslashes, is not masked. Nor are `true`, `false`,
+ *|   `null`, `none`, `test`, and the names of log levels.
+ *| - A value of fewer than 8 letters, or of fewer than 8 digits, is masked only as a whole word.
+ *|
+ *| Patterns in `logs` match a line both before and after masking. An item of `allowed_failures` may contain a whole
+ *| secret, or its asterisks. Causes are named after masking, so an entry of `known` cannot match a secret.
+ *|
+ *| A scenario gets masked results from operations and tasks. But once an operation has sent a secret, the results of
+ *| operations stay as they are, and a note says so. `process.run` masks a program's standard error, and its standard
+ *| output if it fails. In real time, harrow removes the nodes' files of assertions from the run directory.
+ *|
+ *| In packet captures, harrow masks each packet by itself, and does not correct the checksums.
+ *| @alias mask redact */
+
+enum { UNREADABLE = SECRET_NOT_MASKED + 1, OUTCOMES }; /* continues enum secret_coverage */
+
+static const char *const warnings[OUTCOMES] = {
+    [SECRET_MASKED_AS_WORD] = "harrow masks the short words or numbers of these secrets only as whole words",
+    [SECRET_NOT_MASKED] = "harrow does not mask the very short or common values of these secrets",
+    [UNREADABLE] = "harrow does not mask these secrets, because they are not readable files of at most 512 KiB",
+};
+
+static size_t add_file(const char *folder, const char *name) {
+    char *path = *name == '/' ? xstrdup(name) : xformat("%s/%s", folder, name);
+    struct buffer content = {0};
+    size_t outcome = UNREADABLE;
+    if (file_read(path, FILE_BYTES_MAX, &content) == 0 && content.size <= FILE_BYTES_MAX)
+        outcome = secrets_add(bytes_of(content.data, content.size));
+    buffer_free(&content);
+    free(path);
+    return outcome;
+}
+
+/* Adds the item on top of the stack, and pops it. */
+static size_t add_item(const struct schema_reader *r) {
+    bool is_file = lua_istable(r->L, -1);
+    if (is_file) lua_getfield(r->L, -1, "file");
+    if (!lua_isstring(r->L, -1)) schema_fail(r, r->field, "secrets: each item must be a string, or { file = PATH }");
+
+    size_t size;
+    const char *text = lua_tolstring(r->L, -1, &size);
+    size_t outcome = is_file ? add_file(state_of(r->L)->target->folder, text) : secrets_add(bytes_of(text, size));
+    lua_pop(r->L, is_file ? 2 : 1);
+    return outcome;
+}
+
+static void warn(lua_State *L, const char *warning, char **names, size_t count) {
+    struct buffer text = {0};
+    qsort(names, count, sizeof *names, order_strings);
+    for (size_t i = 0; i < count; i++) buffer_printf(&text, "%s%s %s", i ? "" : warning, i ? "," : ":", names[i]);
+    target_warn(L, lua_pushfstring(L, "%s: ", state_of(L)->target->file_name), buffer_text(&text));
+    lua_pop(L, 1);
+    buffer_free(&text);
+}
+
+void secrets_read(const struct schema_reader *r, void *unused) {
+    lua_State *L = r->L;
+    if (!lua_istable(L, -1)) schema_fail(r, r->field, "secrets must be a table of values");
+    size_t total = 0;
+    for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) total++;
+
+    char **names[OUTCOMES];
+    size_t counts[OUTCOMES] = {0};
+    for (size_t i = 0; i < OUTCOMES; i++) names[i] = arena_alloc(r->memory, (total + 1) * sizeof **names);
+    for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 2)) {
+        size_t outcome = add_item(r);
+        const char *prefix = lua_type(L, -1) == LUA_TSTRING ? "" : "item ", *key = luaL_tolstring(L, -1, NULL);
+        const char *name = lua_pushfstring(L, "%s%s", prefix, key);
+        names[outcome][counts[outcome]++] = arena_copy(r->memory, name, strlen(name) + 1);
+    }
+    for (size_t i = 0; i < OUTCOMES; i++)
+        if (warnings[i] && counts[i]) warn(L, warnings[i], names[i], counts[i]);
+}
+
+void secrets_mask_allowed_failures(struct third_party_target *t) {
+    for (const char **text = t->allowed_failures; secrets_exist() && text && *text; text++) {
+        char *copy = arena_copy(&t->memory, *text, strlen(*text) + 1);
+        secrets_hide(copy, strlen(copy));
+        *text = copy;
+    }
+}
