@@ -123,6 +123,7 @@ struct kernel_program {
     bool read_only;           /* see confinement_protect_files */
     const int *control;       /* a descriptor that it inherits as number 3; may be NULL */
     bool is_main, stdin_open; /* as in process_options */
+    bool is_init;             /* likewise */
     uint8_t number;    /* below PROGRAMS_MAX; if it is not 0, the descendants are killed when the main process exits */
     uint8_t container; /* in a pod the same number, and otherwise 0; see confinement_container */
 };

@@ -179,7 +179,7 @@ static void proc_boot_id(struct proc_file *f) {
     append_uuid(&f->text, (uint64_t[]){hash_u64(id), hash_u64(id + 1)});
 }
 
-static const struct program *program_of(const struct proc_file *f) { /* NULL for a zombie, and for process 1 */
+static const struct program *program_of(const struct proc_file *f) { /* NULL for a zombie, and for the guard */
     return program_with_pid(f->reader->program, f->pid);
 }
 
@@ -216,7 +216,7 @@ static bool replace_stat_field(const struct proc_file *f, const struct program *
     default: *value = 0;
     }
     bool is_counter = (field >= 9 && field <= 17) || field == 35 || field == 39 || (field >= 42 && field <= 44);
-    return is_counter || (!p && field > 25 && field < 52); /* the addresses of process 1 are random */
+    return is_counter || (!p && field > 25 && field < 52); /* the addresses of the guard are random */
 }
 
 static void proc_process_stat(struct proc_file *f) {

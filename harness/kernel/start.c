@@ -70,7 +70,7 @@ static struct program *start_program(struct kernel *k, uint8_t host, const struc
         return NULL;
     }
     confinement_show(confinement, p->path);
-    pid_t pid = confinement_fork(confinement);
+    pid_t pid = (p->is_init ? confinement_fork_init : confinement_fork)(confinement);
     if (pid == 0) run_child(k, host, p, channel[1]);
     if (pid < 0 || ptrace(PTRACE_SEIZE, pid, NULL, TRACE_OPTIONS)) {
         error_set(e, "%s: cannot trace it: %s; allow ptrace (CAP_SYS_PTRACE), or " SECCOMP_ADVICE, p->path,
@@ -84,6 +84,7 @@ static struct program *start_program(struct kernel *k, uint8_t host, const struc
     struct stat log;
     started->number = p->number;
     started->container = p->container;
+    started->is_init = p->is_init;
     started->needs_watching = p->stdin_open; /* a read of it blocks */
     if (fstat(p->streams ? p->streams[2] : p->output, &log) == 0 && S_ISREG(log.st_mode)) {
         started->log.device = log.st_dev;

@@ -141,9 +141,10 @@ static int on_stop(struct thread *t, int status) {
     if (signal_number == SIGTRAP && atomics_on_trap(t)) return 0;
     if (signal_number == SIGPIPE && socket_corrects_broken_pipe(t)) return 0;
     if (signal_number == SYSCALL_STOP || (signal_number == SIGSEGV && thread_emulate_rdtsc(t))) return 0;
-    siginfo_t info;
+    siginfo_t info = {.si_signo = signal_number};
     if (thread_ptrace(t, PTRACE_GETSIGINFO, 0, (uintptr_t)&info) && signal_complete_info(t, &info))
         thread_ptrace(t, PTRACE_SETSIGINFO, 0, (uintptr_t)&info);
+    if (t->program->is_init && !init_takes_signal(t, &info)) return 0;
     crash_on_signal(t, signal_number);
     return signal_number;
 }

@@ -44,7 +44,7 @@ struct child {
     char name[32];
 };
 
-static uint64_t stat_field(const char *name_end, int field) {
+uint64_t stat_field(const char *name_end, int field) {
     const char *at = name_end;
     for (int i = 2; at && i < field; i++) at = strchr(at + 1, ' ');
     return at ? strtoull(at, NULL, 10) : 0;

@@ -25,7 +25,10 @@
 #include "nemesis/process/internal.h"
 
 #define NAMESPACE_FLAGS (CLONE_NEWPID | CLONE_NEWNS | CLONE_NEWUTS | CLONE_NEWIPC)
-#define CHANNEL_FD 0 /* in the guard */
+#define CHANNEL_FD 0                 /* in the guard */
+#define WAIT_FOR_PIDFD ((idtype_t)3) /* P_PIDFD, which older C libraries lack */
+#define STAT_FLAGS 9                 /* the number of a field in proc_pid_stat(5) */
+#define THREAD_IS_EXITING 4u         /* PF_EXITING in Linux's include/linux/sched.h */
 
 /* Programs may own files, change their user (also in a user namespace of their own), and use the run's own processes,
  * memory and network. */
@@ -33,13 +36,24 @@ static const int kept_capabilities[] = {CAP_CHOWN,    CAP_DAC_OVERRIDE, CAP_FOWN
                                         CAP_SETUID,   CAP_SETGID,       CAP_SETPCAP,          CAP_SETFCAP,   CAP_KILL,
                                         CAP_IPC_LOCK, CAP_NET_RAW,      CAP_NET_BIND_SERVICE, CAP_SYS_CHROOT};
 
-/* Indexes of descriptors: the caller's PID namespace, and the guard's namespaces, root and working folder. */
+/* Indexes of descriptors: the caller's PID namespace, and the guard's namespaces, root and working folder. If there is
+ * an init, PIDS is its namespace. */
 enum handle { OWN_PIDS, PIDS, IPC, HOST, MOUNTS, ROOT, FOLDER, HANDLES };
 
 struct guard_request {
-    enum { GUARD_SIGNAL, GUARD_SHOW, GUARD_COPY, GUARD_AWAIT_EXITS, GUARD_ANSWER } kind;
+    enum {
+        GUARD_SIGNAL,
+        GUARD_SHOW,    /* only without a view */
+        GUARD_COPY,    /* likewise */
+        GUARD_PROVIDE, /* only with a view */
+        GUARD_LEAVE_PROC,
+        GUARD_AWAIT_EXITS,
+        GUARD_ANSWER,
+    } kind;
     int number;      /* the signal, or the index of the private folder */
-    char name[1024]; /* a path in that folder */
+    char name[1024]; /* a path in that folder, or the absolute path to provide */
+    char real[1024]; /* the latter without links */
+    bool read_only;
 };
 
 struct confinement {
@@ -52,7 +66,9 @@ struct confinement {
     uint32_t reboots;
     pid_t guard;
     int handles[HANDLES];
-    struct confinement *first;                    /* the container of its pod with the number 0; may be itself */
+    int init;                  /* a pidfd, or -1 */
+    dev_t guard_proc;          /* the device of the /proc that lists the guard; an init covers it with its own */
+    struct confinement *first; /* the container of its pod with the number 0; may be itself */
     struct confinement *containers[PROGRAMS_MAX]; /* this and the next two are used only in that one */
     uint32_t sandbox_number;
     int sandbox_ipc;      /* the IPC namespace of the views with that number, unless it is 0 */
@@ -78,27 +94,21 @@ static void hide_command_line(void) {
     program_invocation_name[size - 1] = ' ';
 }
 
-static bool is_within(const char *path, const char *folder) {
-    size_t size = strlen(folder);
-    return strncmp(path, folder, size) == 0 && (!path[size] || path[size] == '/');
-}
-
-/* A folder of the machine must not cover a mount, or writes that are meant for that would change the user's files. */
-static void show_unless_mounted(const struct confinement_view *view, int hidden, const struct guard_request *q) {
-    char path[sizeof q->name + 16];
-    snprintf(path, sizeof path, "%s/%s", private_folders[q->number], q->name);
-    for (size_t i = 0; view && i < view->mounts_count; i++)
-        if (is_within(view->mounts[i].target, path)) return;
-    mount_hidden_entry(hidden, private_folders[q->number], q->name);
-}
-
 static void serve_requests(const struct confinement_view *view, const int hidden[COVERED_FOLDERS]) {
     struct guard_request q;
     while (recv(CHANNEL_FD, &q, sizeof q, 0) == (ssize_t)sizeof q) {
         switch (q.kind) {
         case GUARD_SIGNAL: kill(-1, q.number); break;
-        case GUARD_SHOW: show_unless_mounted(view, hidden[q.number], &q); break;
-        case GUARD_COPY: run_file_copy(hidden[q.number], q.name); break;
+        case GUARD_SHOW:
+            if (!view) mount_hidden_entry(hidden[q.number], private_folders[q.number], q.name);
+            break;
+        case GUARD_COPY:
+            if (!view) run_file_copy(hidden[q.number], q.name);
+            break;
+        case GUARD_PROVIDE:
+            if (view) mounts_provide(view, hidden, &(struct confinement_mount){q.real, q.name, q.read_only});
+            break;
+        case GUARD_LEAVE_PROC: mounts_leave_proc(); break;
         case GUARD_AWAIT_EXITS: wait(NULL); break; /* with SIGCHLD ignored, it returns when no child is left */
         case GUARD_ANSWER: send(CHANNEL_FD, "", 1, MSG_NOSIGNAL); break;
         }
@@ -153,6 +163,10 @@ static int open_namespaces(struct confinement *c, struct setup_result *r) {
         c->handles[i] = open(path, (i >= ROOT ? O_PATH : O_RDONLY) | O_CLOEXEC);
         if (c->handles[i] < 0) return record_failure(r, path);
     }
+
+    struct stat proc;
+    if (fstatat(c->handles[ROOT], "proc", &proc, 0)) return record_failure(r, "/proc");
+    c->guard_proc = proc.st_dev;
     return 0;
 }
 
@@ -191,7 +205,7 @@ const char *confinement_advice(int error) {
 
 static void forget_guard(struct confinement *c) {
     c->guard = 0;
-    c->channel = -1;
+    c->channel = c->init = -1;
     for (int i = 0; i < HANDLES; i++) c->handles[i] = -1;
 }
 
@@ -213,6 +227,10 @@ static void shut_down(struct confinement *c) {
         if (c->handles[i] >= 0) close(c->handles[i]);
     if (c->channel >= 0) close(c->channel);
     if (c->guard > 0) kill(c->guard, SIGKILL);
+    if (c->init >= 0) {
+        while (waitid(WAIT_FOR_PIDFD, (id_t)c->init, &(siginfo_t){0}, WEXITED | __WALL) && errno == EINTR) continue;
+        close(c->init);
+    }
     while (c->guard > 0 && waitpid(c->guard, NULL, __WALL) < 0 && errno == EINTR) continue;
     forget_guard(c);
 }
@@ -240,7 +258,8 @@ struct confinement *confinement_add_container(struct confinement *c, uint8_t num
 
     pthread_mutex_lock(&c->lock);
     added->shown = xcalloc(c->shown_count + 1, sizeof *c->shown);
-    for (size_t i = 0; i < c->shown_count; i++) added->shown[added->shown_count++] = c->shown[i];
+    for (size_t i = 0; i < c->shown_count; i++)
+        if (c->shown[i].kind != GUARD_PROVIDE) added->shown[added->shown_count++] = c->shown[i];
     pthread_mutex_unlock(&c->lock);
     return c->containers[number] = added;
 }
@@ -378,8 +397,8 @@ static void copy_named_run_files(struct confinement *c, const char *text) {
 void confinement_show(struct confinement *c, const char *text) {
     pthread_mutex_lock(&c->lock);
     size_t before = c->shown_count;
-    show_named_entries(c, text, true);
-    copy_named_run_files(c, text);
+    if (!c->view) show_named_entries(c, text, true);
+    if (!c->view) copy_named_run_files(c, text);
     if (c->shown_count > before) await_guard(c);
     pthread_mutex_unlock(&c->lock);
 }
@@ -413,20 +432,52 @@ static void show_all_entries(struct confinement *c, int folder) {
 
 void confinement_share(struct confinement *c, const char *path) {
     char real[PATH_MAX];
-    bool is_temporary = false;
     if (!realpath(path, real)) return;
     pthread_mutex_lock(&c->lock);
     show_named_entries(c, path, true);
     show_named_entries(c, real, true);
-    for (int i = 0; i < TEMPORARY_FOLDERS; i++) {
-        size_t size = strlen(private_folders[i]);
+    for (int i = 0; i < TEMPORARY_FOLDERS; i++)
         if (strcmp(path, private_folders[i]) == 0) show_all_entries(c, i);
-        is_temporary |= strncmp(real, private_folders[i], size) == 0 && (!real[size] || real[size] == '/');
-    }
-    int folder = strncmp(real, RUN_PREFIX, strlen(RUN_PREFIX)) == 0 ? RUN_FOLDER : ROOT_FOLDER;
-    const char *name = real + strlen(private_folders[folder]) + 1;
-    if (!is_temporary && *name) show_entry(c, folder, name, strlen(name), false);
+    const char *name = real + strlen(RUN_PREFIX);
+    if (strncmp(real, RUN_PREFIX, strlen(RUN_PREFIX)) == 0) show_entry(c, RUN_FOLDER, name, strlen(name), false);
     await_guard(c);
+    pthread_mutex_unlock(&c->lock);
+}
+
+static void provide_path(struct confinement *c, const char *path, bool is_writable) {
+    struct guard_request q = {.kind = GUARD_PROVIDE, .read_only = !is_writable};
+    char real[PATH_MAX];
+    if ((size_t)snprintf(q.name, sizeof q.name, "%s", path) >= sizeof q.name || was_requested(c, &q)) return;
+    if (!realpath(path, real) || strcmp(real, "/") == 0 || strlen(real) >= sizeof q.real) return;
+    strcpy(q.real, real);
+
+    size_t earlier = c->shown_count;
+    request_for_each_boot(c, &q);
+    for (size_t i = 0; i < earlier; i++) { /* the new mount covers those below it */
+        struct guard_request inner = c->shown[i];
+        if (inner.kind == GUARD_PROVIDE && path_is_within(inner.name, path)) request_for_each_boot(c, &inner);
+    }
+}
+
+/* A container needs a /tmp of its own that it can write to. */
+static void provide_entries(struct confinement *c, const char *folder, bool is_writable) {
+    DIR *d = opendir(folder);
+    if (!d) return;
+    for (const struct dirent *entry; (entry = readdir(d));) {
+        char *path = xformat("%s/%s", folder, entry->d_name);
+        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0) provide_path(c, path, is_writable);
+        free(path);
+    }
+    closedir(d);
+}
+
+void confinement_provide(struct confinement *c, const char *path, bool is_writable) {
+    bool is_temporary = false;
+    for (int i = 0; i < TEMPORARY_FOLDERS; i++) is_temporary |= strcmp(path, private_folders[i]) == 0;
+    pthread_mutex_lock(&c->lock);
+    size_t before = c->shown_count;
+    (is_temporary ? provide_entries : provide_path)(c, path, is_writable);
+    if (c->shown_count > before) await_guard(c);
     pthread_mutex_unlock(&c->lock);
 }
 
@@ -483,18 +534,92 @@ void visit_numbered_folders(int parent, long first, folder_visitor *visit, void 
 }
 
 void confinement_each_process(const struct confinement *c, folder_visitor *visit, void *ctx) {
-    visit_numbered_folders(confinement_open_folder(c, "/proc"), 2, visit, ctx);
+    struct stat st;
+    int proc = confinement_open_folder(c, "/proc");
+    bool lists_guard = proc < 0 || fstat(proc, &st) || st.st_dev == c->guard_proc;
+    visit_numbered_folders(proc, lists_guard ? 2 : 1, visit, ctx);
 }
 
-pid_t confinement_fork(struct confinement *c) {
-    pthread_mutex_lock(&c->lock); /* another thread may be rebooting it */
+static pid_t fork_inside(const struct confinement *c) {
     pid_t pid = setns(c->handles[PIDS], 0) ? -1 : fork();
     if (pid == 0) return 0;
     int error = errno;
     setns(c->handles[OWN_PIDS], 0);
-    pthread_mutex_unlock(&c->lock);
-    errno = error;
+    errno = error == ENOMEM && confinement_init_has_ended(c) ? ESRCH : error; /* see pid_namespaces(7) */
     return pid;
+}
+
+pid_t confinement_fork(struct confinement *c) {
+    pthread_mutex_lock(&c->lock); /* another thread may be rebooting it */
+    pid_t pid = fork_inside(c);
+    if (pid != 0) pthread_mutex_unlock(&c->lock);
+    return pid;
+}
+
+/* Only a process within the guard's PID namespace can create one below it. So a helper clones the init as its own
+ * sibling, and exits with 0 or an errno value. Returns only in the init, which sends the id that harrow sees. */
+static void clone_init(int channel) {
+    long pid = syscall(SYS_clone, CLONE_NEWPID | CLONE_PARENT | SIGCHLD, NULL, NULL, NULL, NULL);
+    if (pid != 0) _exit(pid < 0 ? errno : 0);
+    char id[16] = "";
+    if (readlink("/proc/self", id, sizeof id - 1) < 0 || write(channel, id, sizeof id) < 0) _exit(1);
+}
+
+/* Returns the id of the helper's init, whose namespace later programs then join, or -1 with errno set. */
+static pid_t adopt_init(struct confinement *c, pid_t helper, int channel) {
+    char id[16] = "", path[48];
+    int status = 0;
+    while (waitpid(helper, &status, 0) < 0 && errno == EINTR) continue;
+    while (status == 0 && read(channel, id, sizeof id) < 0 && errno == EINTR) continue;
+    errno = WEXITSTATUS(status) ? WEXITSTATUS(status) : ESRCH;
+    if (!*id) return -1;
+
+    pid_t pid = atoi(id);
+    snprintf(path, sizeof path, "/proc/%d/ns/pid", pid);
+    int pids = open(path, O_RDONLY | O_CLOEXEC);
+    c->init = pids < 0 ? -1 : (int)syscall(SYS_pidfd_open, pid, 0);
+    if (c->init >= 0) {
+        close(c->handles[PIDS]);
+        c->handles[PIDS] = pids;
+        return pid;
+    }
+
+    int error = errno;
+    if (pids >= 0) close(pids);
+    kill(pid, SIGKILL);
+    waitpid(pid, NULL, 0);
+    errno = error;
+    return -1;
+}
+
+pid_t confinement_fork_init(struct confinement *c) {
+    assert(c->init < 0);
+    int channel[2];
+    if (pipe2(channel, O_CLOEXEC)) return -1;
+    pthread_mutex_lock(&c->lock);
+    send_request(c, &(struct guard_request){.kind = GUARD_LEAVE_PROC});
+    await_guard(c);
+
+    pid_t pid = fork_inside(c);
+    if (pid == 0) clone_init(channel[1]);
+    close(channel[1]);
+    if (pid > 0) pid = adopt_init(c, pid, channel[0]);
+    close(channel[0]);
+    if (pid != 0) pthread_mutex_unlock(&c->lock);
+    return pid;
+}
+
+static void note_live_thread(void *has_ended, int folder, pid_t id) {
+    char line[1024];
+    read_file_at(folder, "stat", line, sizeof line);
+    const char *name_end = strrchr(line, ')');
+    if (name_end && !(stat_field(name_end, STAT_FLAGS) & THREAD_IS_EXITING)) *(bool *)has_ended = false;
+}
+
+bool confinement_init_has_ended(const struct confinement *c) {
+    bool has_ended = c->init >= 0;
+    if (has_ended) visit_numbered_folders(confinement_open_folder(c, "/proc/1/task"), 1, note_live_thread, &has_ended);
+    return has_ended;
 }
 
 /* The user namespace knows only one id, so Linux would call each other one invalid. An ordinary user gets EPERM. This
@@ -526,17 +651,27 @@ static int forbid_other_ids(struct user_ids own) {
     return (int)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, 0, &(struct sock_fprog){size, code});
 }
 
+/* Linux lets a process open /proc/1/fd/1 only if it is in the same user namespace as the init, or above it. */
+static int join_user_of_init(void) {
+    int users = open("/proc/1/ns/user", O_RDONLY | O_CLOEXEC);
+    int failed = users < 0 ? -1 : setns(users, CLONE_NEWUSER);
+    if (users >= 0) close(users);
+    return failed;
+}
+
 int confinement_enter(const struct confinement *c) {
     if (setns(c->handles[IPC], 0) || setns(c->handles[HOST], 0) || setns(c->handles[MOUNTS], 0)) return -1;
     if (fchdir(c->handles[ROOT]) || chroot(".") || fchdir(c->handles[FOLDER])) return -1;
+    if (getpid() == 1 && mounts_make_proc(&(struct setup_result){0})) return -1;
     if (!c->user.uid && !c->user.gid) return 0;
+    if (c->init >= 0 && join_user_of_init() == 0) return forbid_other_ids(c->user);
     struct user_ids own = {geteuid(), getegid()};
     if (unshare(CLONE_NEWUSER) || proc_file_write("/proc/self/setgroups", "deny")) return -1;
     return users_map("self", c->user, own) ? -1 : forbid_other_ids(c->user);
 }
 
 void confinement_link_output(const struct confinement *c) {
-    for (int fd = STDOUT_FILENO; c->view && fd <= STDERR_FILENO; fd++) {
+    for (int fd = STDOUT_FILENO; c->view && getpid() != 1 && fd <= STDERR_FILENO; fd++) {
         char link[32], own[48];
         snprintf(link, sizeof link, "/proc/1/fd/%d", fd);
         snprintf(own, sizeof own, "/proc/%d/fd/%d", getpid(), fd);
@@ -568,7 +703,7 @@ static void note_process(void *is_empty, int folder, pid_t id) {
 bool confinement_is_empty(const struct confinement *c) {
     bool is_empty = true;
     confinement_each_process(c, note_process, &is_empty);
-    return is_empty;
+    return is_empty || confinement_init_has_ended(c);
 }
 
 int confinement_use_view(struct confinement *c, const struct confinement_view *view, struct error *e) {
@@ -582,7 +717,7 @@ const struct confinement_view *confinement_view(const struct confinement *c) {
 
 bool confinement_is_mounted(const struct confinement *c, const char *path) {
     for (size_t i = 0; c->view && i < c->view->mounts_count; i++)
-        if (is_within(path, c->view->mounts[i].target)) return true;
+        if (path_is_within(path, c->view->mounts[i].target)) return true;
     return false;
 }
 

@@ -5,7 +5,8 @@
  * settings are read-only and real devices are blocked, as user 0 needs no capability to use them. Each program also
  * loses every capability that reaches beyond its run. The caller supplies the network namespace.
  *
- * A guard is process 1 of the namespaces. When it ends, the kernel kills all programs, so none is left behind. */
+ * A guard is process 1 of the namespaces. When it ends, the kernel kills all programs, so none is left behind. A
+ * program that must be process 1 itself, called the init, gets a PID namespace within the guard's. */
 #pragma once
 
 #include <sys/types.h>
@@ -84,10 +85,15 @@ const char *confinement_host_name(const struct confinement *c);
 void confinement_rename(struct confinement *c, const char *host_name); /* takes effect at its next reboot */
 bool confinement_is_empty(const struct confinement *c);                /* no program runs in it */
 
-/* Makes a folder of the machine visible at its absolute path, even below /run or in an image. If it is /tmp itself,
- * shows all that it holds now. */
-void confinement_share(struct confinement *c, const char *path);
+/* Makes a folder of the machine visible at its absolute path in this and all later views, unless that would cover one
+ * of their mounts. If it is /tmp itself, provides all that it holds now. Only harrow's own folders may be writable. */
+void confinement_provide(struct confinement *c, const char *path, bool is_writable);
 
+/* The next three functions have no effect on a view.
+ *
+ * Makes a folder of the machine visible at its absolute path, even below /run. If it is /tmp itself, shows all that it
+ * holds now. */
+void confinement_share(struct confinement *c, const char *path);
 /* For each path below /tmp or /dev/shm that occurs in `text`, makes the machine's entry of that name visible, if there
  * is one: /tmp/a/bin/b shows all of /tmp/a. A file below /run is copied instead. Any thread may call it. */
 void confinement_show(struct confinement *c, const char *text);
@@ -120,13 +126,20 @@ void mount_hidden_entry(int hidden, const char *folder, const char *name);
 /* Forks into the PID namespace. The child then calls the next functions, which do not allocate memory. On failure,
  * they return -1 with errno set. */
 pid_t confinement_fork(struct confinement *c);
+/* Like confinement_fork, but the child is the init: process 1 of a new PID namespace, which later programs join. Call
+ * it only for the first program after a reboot. When the init exits, Linux kills the others, and forks fail with ESRCH.
+ * Linux reports that exit only after the caller has reaped its other children in the confinement. If the caller leaves
+ * the init itself unreaped, the next reboot reaps it. */
+pid_t confinement_fork_init(struct confinement *c);
+bool confinement_init_has_ended(const struct confinement *c); /* true from the start of its exit until the reboot */
 const char *confinement_advice(int error); /* the cure if a confinement cannot be created or entered */
 /* Enters the mount, host name and IPC namespaces. */
 int confinement_enter(const struct confinement *c);
 /* Makes all files read-only for the caller and its descendants, except those of the confinement's own /tmp, which
  * becomes the working directory. Call it after entering. */
 int confinement_protect_files(void);
-/* In a view, makes /proc/1/fd/1 and 2 lead to the caller's output, if Linux allows it. Call it after entering. */
+/* In a view without an init, makes /proc/1/fd/1 and 2 lead to the caller's output, if Linux allows it. Call it after
+ * entering. */
 void confinement_link_output(const struct confinement *c);
 /* Drops all but the harmless capabilities; no exec restores them. Call it as the last privileged step before exec. */
 int confinement_drop_capabilities(void);

@@ -27,6 +27,7 @@
 #endif
 
 const char *const private_folders[COVERED_FOLDERS] = {"/tmp", "/dev/shm", "/run", ""};
+static const char *own_descriptors = OWN_DESCRIPTORS;
 static const char *const harmless_devices[] = {"/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom"};
 static const char *const device_links[][2] = {{"/dev/fd", "/proc/self/fd"},
                                               {"/dev/stdin", "/proc/self/fd/0"},
@@ -124,7 +125,7 @@ static const struct dirent64 *next_entry(struct listing *l) {
 }
 
 /* The folders of processes, and links into them, must stay writable. */
-static int protect_proc(struct setup_result *r) {
+int mounts_make_proc(struct setup_result *r) {
     if (mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL)) return record_failure(r, "/proc");
     struct listing l = {open("/proc", O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
     for (const struct dirent64 *entry; (entry = next_entry(&l));) {
@@ -134,6 +135,10 @@ static int protect_proc(struct setup_result *r) {
         if (is_of_kernel && remount(path, MS_RDONLY, 0, r)) return -1;
     }
     return l.size < 0 ? record_failure(r, "/proc") : 0;
+}
+
+void mounts_leave_proc(void) {
+    if (chdir(OWN_DESCRIPTORS) == 0) own_descriptors = ".";
 }
 
 /* Device files can be anywhere, so all mounts get MS_NODEV. /dev/shm stays writable. Programs get
@@ -190,7 +195,7 @@ static int set_names(const struct confinement_options *o, struct setup_result *r
 void mount_hidden_entry(int hidden, const char *folder, const char *name) {
     char from[PATH_MAX], to[PATH_MAX];
     struct stat st;
-    snprintf(from, sizeof from, OWN_DESCRIPTORS "/%d/%s", hidden, name);
+    snprintf(from, sizeof from, "%s/%d/%s", own_descriptors, hidden, name);
     snprintf(to, sizeof to, "%s/%s", folder, name);
     if (lstat(from, &st)) return;
     folder_make_parents(to);
@@ -220,7 +225,7 @@ static void fill_private_folder(int covered, const char *path, bool whole) {
 
 static int bind_descriptor(int source, const char *to, struct setup_result *r) {
     char from[32];
-    snprintf(from, sizeof from, OWN_DESCRIPTORS "/%d", source);
+    snprintf(from, sizeof from, "%s/%d", own_descriptors, source);
     return mount(from, to, NULL, MS_BIND | MS_REC, NULL) ? record_failure(r, to) : 0;
 }
 
@@ -291,12 +296,55 @@ static void make_entry(const char *path, bool is_file) {
 }
 
 static int add_mount(const struct confinement_mount *m, int source, struct setup_result *r) {
-    struct stat st;
-    make_entry(m->target, m->source && fstat(source, &st) == 0 && !S_ISDIR(st.st_mode));
+    struct statx st; /* a disk of harrow's must not be asked, since a fault may delay its answer */
+    bool is_known = m->source && statx(source, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_TYPE, &st) == 0;
+    make_entry(m->target, is_known && !S_ISDIR(st.stx_mode));
     if (m->source ? bind_descriptor(source, m->target, r) : mount_memory(m->target, r)) return -1;
     /* A disk that harrow later mounts below a bound folder would be writable. */
     if (mount("none", m->target, NULL, MS_REC | MS_PRIVATE, NULL)) return record_failure(r, m->target);
     return m->read_only ? change_mount_tree(m->target, MS_RDONLY, 0, r) : 0;
+}
+
+bool path_is_within(const char *path, const char *folder) {
+    size_t size = strlen(folder);
+    return strncmp(path, folder, size) == 0 && (!path[size] || path[size] == '/');
+}
+
+static bool would_cover_mount(const struct confinement_view *view, const char *path) {
+    for (size_t i = 0; i < view->mounts_count; i++)
+        if (path_is_within(view->mounts[i].target, path)) return true;
+    return false;
+}
+
+/* The folders on the way to /tmp/a/b/c get a file system of their own at /tmp/a. Otherwise, the length of that path
+ * would decide the inode numbers of the container's own files in /tmp. */
+static void separate_parents(const struct confinement_view *view, const char *path, struct setup_result *r) {
+    for (int i = 0; i < PRIVATE_FOLDERS; i++) {
+        size_t size = strlen(private_folders[i]);
+        const char *end = path_is_within(path, private_folders[i]) && path[size] ? strchr(path + size + 1, '/') : NULL;
+        if (!end) continue;
+        char top[PATH_MAX];
+        struct stat outer, inner;
+        snprintf(top, sizeof top, "%.*s", (int)(end - path), path);
+        mkdir(top, 0755);
+        bool is_mounted = stat(private_folders[i], &outer) || stat(top, &inner) || outer.st_dev != inner.st_dev;
+        if (!is_mounted && !would_cover_mount(view, top)) mount_memory(top, r);
+    }
+}
+
+void mounts_provide(const struct confinement_view *view, const int hidden[COVERED_FOLDERS],
+                    const struct confinement_mount *m) {
+    struct setup_result ignored;
+    if (would_cover_mount(view, m->target)) return;
+    int folder = 0;
+    while (!path_is_within(m->source, private_folders[folder])) folder++; /* the last one is the root */
+    const char *name = m->source + strlen(private_folders[folder]);
+    int source = openat(hidden[folder], *name ? name + 1 : ".", O_PATH | O_CLOEXEC);
+    if (source < 0) return;
+
+    separate_parents(view, m->target, &ignored);
+    if (add_mount(m, source, &ignored) && m->read_only) umount2(m->target, MNT_DETACH); /* it may be writable */
+    close(source);
 }
 
 static int open_source(const char *path, int *out, struct setup_result *r) {
@@ -336,7 +384,7 @@ static int provide_linked_resolver_file(const struct confinement_options *o, str
 
 int mounts_prepare(const struct confinement_options *o, int hidden[COVERED_FOLDERS], struct setup_result *r) {
     if (mount("none", "/", NULL, MS_REC | MS_SLAVE, NULL)) return record_failure(r, "/");
-    if (protect_proc(r) || remount("/sys", MS_RDONLY, 0, r) || protect_devices(r)) return -1;
+    if (mounts_make_proc(r) || remount("/sys", MS_RDONLY, 0, r) || protect_devices(r)) return -1;
     for (int i = 0; i < PRIVATE_FOLDERS; i++) hidden[i] = open(private_folders[i], O_PATH | O_CLOEXEC);
     if (o->view) return enter_view(o, hidden, r);
     hidden[ROOT_FOLDER] = -1;

@@ -13,7 +13,7 @@
  * traced only from the start of its execve to the end, so signals cost nothing extra, and a debugger can attach.
  *
  * It also receives the waits for a child, which go on as soon as children.c has looked for crashes. And in a
- * container, it receives the calls that change the user; see users.h.
+ * container, it receives the calls that change the user; see users.h. Finally, it notes when an init calls abort.
  */
 #include <errno.h>
 #include <linux/filter.h>
@@ -21,6 +21,7 @@
 #include <poll.h>
 #include <sched.h>
 #include <seccomp.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -55,6 +56,8 @@ static int add_sync_rules(scmp_filter_ctx filter, size_t index) {
                  seccomp_rule_add(filter, SCMP_ACT_NOTIFY, SCMP_SYS(execveat), 0) ||
                  seccomp_rule_add(filter, SCMP_ACT_NOTIFY, SCMP_SYS(wait4), 0) ||
                  seccomp_rule_add(filter, SCMP_ACT_NOTIFY, SCMP_SYS(waitid), 0);
+    failed = failed || seccomp_rule_add(filter, SCMP_ACT_NOTIFY, SCMP_SYS(tkill), 1, SCMP_A1(SCMP_CMP_EQ, SIGABRT)) ||
+             seccomp_rule_add(filter, SCMP_ACT_NOTIFY, SCMP_SYS(tgkill), 1, SCMP_A2(SCMP_CMP_EQ, SIGABRT));
     for (size_t i = 0; emulates_users && i < USER_CALLS && !failed; i++)
         failed = seccomp_rule_add(filter, SCMP_ACT_NOTIFY, user_calls[i], 0);
     if (index & WITH_GROUPS && !failed) failed = seccomp_rule_add(filter, SCMP_ACT_NOTIFY, SCMP_SYS(getgroups), 0);
@@ -221,6 +224,10 @@ static bool is_wait(const struct seccomp_data *call) {
     return call->arch == seccomp_arch_native() && (call->nr == SYS_wait4 || call->nr == SYS_waitid);
 }
 
+static bool is_abort(const struct seccomp_data *call) {
+    return call->arch == seccomp_arch_native() && (call->nr == SYS_tkill || call->nr == SYS_tgkill);
+}
+
 static void let_continue(struct syncs *s, const struct seccomp_notif *request) {
     *s->response = (struct seccomp_notif_resp){.id = request->id, .flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE};
     seccomp_notify_respond(s->listener, s->response);
@@ -263,6 +270,10 @@ static void receive_sync_call(struct syncs *s) {
         exec_end(s->process, (pid_t)request->pid, traced);
     } else if (received && is_wait(&request->data)) {
         process_look_for_crashes(s->process);
+        let_continue(s, request);
+    } else if (received && is_abort(&request->data)) {
+        struct process *p = s->process;
+        if (p->is_init && syscall(SYS_tgkill, p->pid, request->pid, 0) == 0) p->has_aborted = true;
         let_continue(s, request);
     } else if (received && request->data.arch == seccomp_arch_native() && is_user_call(request->data.nr)) {
         answer_user_call(s, request);

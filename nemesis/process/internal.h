@@ -5,6 +5,7 @@
 #pragma once
 
 #include <pthread.h>
+#include <stdatomic.h>
 
 #include "nemesis/process/process.h"
 
@@ -34,6 +35,12 @@ int record_failure(struct setup_result *r, const char *subject); /* records errn
 /* Builds the files that programs see. Sets `hidden` to descriptors of the machine's folders that others cover, or to
  * -1. */
 int mounts_prepare(const struct confinement_options *o, int hidden[COVERED_FOLDERS], struct setup_result *r);
+int mounts_make_proc(struct setup_result *r); /* mounts a /proc that lists the caller's PID namespace */
+void mounts_leave_proc(void);                 /* in the guard: lets it work on under a /proc that does not list it */
+bool path_is_within(const char *path, const char *folder); /* or is that folder */
+/* In the guard of a view: adds a mount whose source is a path of the machine without links. */
+void mounts_provide(const struct confinement_view *view, const int hidden[COVERED_FOLDERS],
+                    const struct confinement_mount *m);
 
 /* run_files.c */
 #define RUN_PREFIX "/run/"
@@ -49,6 +56,9 @@ void run_file_copy(int hidden, const char *name);
 /* slow.c */
 void slow_set_percent(struct process *p, uint32_t percent); /* 0 or 100 is full speed */
 void slow_set_paused(struct process *p, bool paused);
+
+/* children.c: returns a field of /proc/PID/stat, numbered as in proc_pid_stat(5). */
+uint64_t stat_field(const char *name_end, int field);
 
 /* process.c */
 void process_signal_all(const struct process *p, int signal); /* signals p's confinement, or else its process group */
@@ -93,6 +103,8 @@ struct process {
     struct confinement *confinement; /* or NULL */
     struct user_groups groups;
     int family; /* see open_family; -1 if it has its confinement to itself */
+    bool is_init;
+    atomic_bool has_aborted; /* the init has raised SIGABRT */
     pid_t pid;
     int pidfd;
     int status;            /* the status from waitpid; valid if `ended` */

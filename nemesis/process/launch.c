@@ -161,7 +161,8 @@ static pid_t fork_child(struct launch *l) {
     pthread_sigmask(SIG_SETMASK, &all, &old);
     l->parent = getpid();
     if (is_watched(l->options)) syncs_build_filter();
-    pid_t pid = l->options->confinement ? confinement_fork(l->options->confinement) : fork();
+    struct confinement *c = l->options->confinement;
+    pid_t pid = !c ? fork() : l->options->is_init ? confinement_fork_init(c) : confinement_fork(c);
     if (pid == 0) {
         struct launch_failure r = {.step = exec_program(l)};
         r.error = errno;
@@ -201,6 +202,7 @@ struct process *process_start(const struct process_options *o, struct error *e) 
                           .pidfd = -1,
                           .groups = o->groups,
                           .family = -1,
+                          .is_init = o->is_init,
                           .patch_clock = o->patch_clock,
                           .on_exec = o->on_exec,
                           .ctx = o->ctx,

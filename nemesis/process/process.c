@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "nemesis/process/crash.h"
 
 #define STATE_CHANGE_TIMEOUT_NS (5 * NS_PER_S)
 #define STATE_POLL_NS (100 * NS_PER_US)
@@ -127,6 +128,9 @@ static bool reap_if_exited(struct process *p, bool wait) {
     pthread_mutex_lock(&p->exec_lock); /* or the tracer could wait for a process that we have reaped */
     while (wait4(p->pid, &p->status, 0, &used) < 0 && errno == EINTR) continue;
     pthread_mutex_unlock(&p->exec_lock);
+    /* Process 1 ignores its own SIGABRT, so abort goes on to an instruction that faults. That is no memory error. */
+    if (p->has_aborted && WIFSIGNALED(p->status) && signal_is_crash(WTERMSIG(p->status)))
+        p->status = W_EXITCODE(0, SIGABRT);
     while (shares_confinement(p) && family_signal(p, SIGKILL))
         nanosleep(&(struct timespec){0, (long)STATE_POLL_NS}, NULL);
     if (p->confinement && !shares_confinement(p)) confinement_await(p->confinement, true);
@@ -161,10 +165,25 @@ void process_begin_kill(struct process *p) {
     if (!p->confinement) kill(p->pid, SIGKILL); /* it may have left its group */
 }
 
+/* Nobody can reap an init before the commands that ran beside it, and this thread may have to reap those first.
+ * So this waits only until all threads have closed their files and left their namespaces. */
+static bool await_killed_init(struct process *p) {
+    for (struct family_walk w = {.found = 1}; w.found;) {
+        nanosleep(&(struct timespec){0, (long)STATE_POLL_NS}, NULL);
+        w.found = 0;
+        process_each_thread(p, read_namespace, &w);
+    }
+    if (reap_if_exited(p, false)) return true;
+
+    slow_set_percent(p, 0);
+    p->status = W_EXITCODE(0, SIGKILL);
+    return p->ended = true;
+}
+
 bool process_kill(struct process *p) {
     if (reap_if_exited(p, false)) return false;
     process_begin_kill(p);
-    return reap_if_exited(p, true);
+    return p->is_init && p->confinement ? await_killed_init(p) : reap_if_exited(p, true);
 }
 
 /* Returns the fields of a /proc stat file from the state on, or NULL if the process or thread is gone. */

@@ -46,6 +46,7 @@ struct process_options {
     void (*on_exec)(void *ctx, pid_t pid);
     void *ctx;
     bool is_main;    /* it is the first program of its confinement; see confinement_link_output */
+    bool is_init;    /* it is process 1 of its confinement; see confinement_fork_init */
     bool stdin_open; /* see process_keep_stdin_open */
     bool read_only;  /* see confinement_protect_files */
 };

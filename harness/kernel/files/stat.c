@@ -151,8 +151,16 @@ struct statx file_status(int fd) {
     return st;
 }
 
+static bool is_log_of(const struct program *p, const struct statx *st) {
+    return st->stx_ino == p->log.inode && device_of(st) == p->log.device;
+}
+
+/* A tool reaches the log of its node through /proc/1/fd. */
 bool is_program_log(const struct thread *t, const struct statx *st) {
-    return st->stx_ino == t->program->log.inode && device_of(st) == t->program->log.device;
+    const struct tracer *tracer = t->k->tracer;
+    for (size_t i = 0; t->program->is_tool && i < tracer->programs_count; i++)
+        if (!tracer->programs[i]->is_tool && is_log_of(tracer->programs[i], st)) return true;
+    return is_log_of(t->program, st);
 }
 
 static struct file_systems *seen_by(const struct thread *t) {

@@ -47,10 +47,26 @@ static void send_kill(struct kernel *k, uint8_t host, uint32_t numbers) {
             kill(k->tracer->programs[i]->pid, SIGKILL);
 }
 
-/* Linux reports the exit of a main thread only after that of all other threads. */
+static bool ends_with(const struct program *other, const struct program *p) {
+    return other == p || (other && p->is_init && other->host == p->host && other->number == p->number);
+}
+
+static struct program *some_dependent(const struct program *p) {
+    for (size_t i = 0; p->is_init && i < p->k->tracer->programs_count; i++)
+        if (p->k->tracer->programs[i] != p && ends_with(p->k->tracer->programs[i], p)) return p->k->tracer->programs[i];
+    return NULL;
+}
+
+/* Linux reports the exit of a main thread only after that of all other threads, and that of an init only after the rest
+ * of its namespace. */
 static void collect_program(struct program *p) {
     struct kernel *k = p->k;
     uint8_t host = p->host, number = p->number;
+    for (struct program *other; (other = some_dependent(p));) {
+        kill(other->pid, SIGKILL);
+        collect_program(other);
+    }
+
     program_count_cpu(p);
     for (struct thread *t; (t = some_thread(p, NULL));) {
         pid_t tid = t->tid;
@@ -58,6 +74,7 @@ static void collect_program(struct program *p) {
         if (tid != p->pid) collect(tid);
     }
     int status = collect(p->pid);
+    if (p->fatal_signal) status = W_EXITCODE(0, p->fatal_signal);
     bool is_main = k->tracer->main[host][number] == p->pid;
     if (p->status_fd >= 0) send(p->status_fd, &status, sizeof status, MSG_NOSIGNAL);
     if (p->crash) send(p->status_fd, p->crash, sizeof *p->crash, MSG_NOSIGNAL);
@@ -82,7 +99,7 @@ void programs_collect_killed(struct kernel *k, uint8_t host) {
         if (p->host != host) continue;
         bool is_running = false;
         for (size_t j = 0; j < tracer->threads_count; j++)
-            is_running |= tracer->threads[j]->program == p && tracer->threads[j]->state == THREAD_RUNNING;
+            is_running |= tracer->threads[j]->state == THREAD_RUNNING && ends_with(tracer->threads[j]->program, p);
         if (is_running || !was_killed(some_thread(p, NULL))) continue;
         collect_program(p);
         i = 0;

@@ -206,6 +206,8 @@ void program_signal(struct program *p, int signal_number);
 void signals_check(struct kernel *k, uint8_t host); /* wakes the threads that must handle a new signal */
 void host_note_signal(struct kernel *k, uint8_t host);
 bool call_sets_signal_owner(const struct thread *t);
+/* A thread of an init is about to get a signal. Returns false if the signal is ignored, or has ended the init. */
+bool init_takes_signal(struct thread *t, const siginfo_t *info);
 
 /* ipc.c */
 void futex_recheck(struct kernel *k, uint8_t host); /* wakes threads whose futex Linux changed when a thread exited */

@@ -3,15 +3,22 @@
  * signal may have been sent, read from /proc what is pending, and wake the thread that Linux would interrupt.
  *
  * Linux itself sends signals for terminals and to the owners of files. On a host that has either, we always look.
+ *
+ * An init ignores each signal for which it has no handler, except for its own faults, and SIGKILL and SIGSTOP from
+ * outside; see pid_namespaces(7). Under ptrace, Linux would let SIGSTOP through, and would repeat a fault forever
+ * (sig_ignored and force_sig_info_to_task in kernel/signal.c). So we apply these rules ourselves.
  */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/ptrace.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "harness/kernel/scheduling/scheduling.h"
+#include "nemesis/process/crash.h"
 
 bool signal_interrupts(struct thread *t) {
     return t->may_have_signal && signal_is_deliverable(t);
@@ -132,6 +139,22 @@ void kernel_signal(struct kernel *k, uint8_t host, uint8_t number, int signal_nu
     }
 }
 
+/* In Linux, the SIGABRT of abort is ignored, too, and the C library then executes an instruction that faults. We end
+ * the init at once, or the abort would pass for a memory error. */
+bool init_takes_signal(struct thread *t, const siginfo_t *info) {
+    int number = info->si_signo;
+    if (!signal_has_default_action(t, number)) return true;
+    if (number == SIGSTOP) return info->si_pid == 0; /* the sender is outside its namespace */
+    bool is_abort = number == SIGABRT && info->si_code == SI_TKILL && info->si_pid == 1;
+    if (!is_abort && !(signal_is_crash(number) && info->si_code > 0)) return false;
+
+    crash_on_signal(t, number);
+    t->program->fatal_signal = number;
+    kill(t->program->pid, SIGKILL);
+    t->unhandled = STATUS_EXITING;
+    return false;
+}
+
 /* Returns the one program that the call sends its signal to, or NULL if that is not known. */
 static struct program *find_receiver(const struct thread *t) {
     pid_t pid = (pid_t)t->args[0];
@@ -149,6 +172,10 @@ void handle_kill(struct thread *t) {
         return;
     }
     struct program *receiver = find_receiver(t);
+    if (receiver && receiver->is_init && signal_number == SIGSTOP) { /* resume_until would hide who has sent it */
+        syscall_return(t, 0);
+        return;
+    }
     if (receiver)
         program_note_signal(receiver);
     else

@@ -104,7 +104,8 @@ struct signal_state signal_state_read(struct thread *t) {
     if (at)
         sscanf(at, " SigPnd: %lx ShdPnd: %lx SigBlk: %lx SigIgn: %lx SigCgt: %lx", &own, &shared, &blocked, &ignored,
                &caught);
-    struct signal_state s = {own, shared, ~blocked & ~ignored & (caught | ~IGNORED_BY_DEFAULT), caught | ignored};
+    uint64_t by_default = t->program->is_init ? SIGNAL_BIT(SIGKILL) | SIGNAL_BIT(SIGSTOP) : ~IGNORED_BY_DEFAULT;
+    struct signal_state s = {own, shared, ~blocked & ~ignored & (caught | by_default), caught | ignored};
     t->may_have_signal = (own | shared) & (s.interrupting | blocked);
     return s;
 }

@@ -151,6 +151,8 @@ struct program {             /* one traced process */
     bool is_go;
     bool is_tool;     /* or its descendant: the caller may wait for its output and its exit */
     bool is_observer; /* a tool of KERNEL_OBSERVER, or its descendant */
+    bool is_init;     /* process 1 of a PID namespace that holds all programs with its host and number */
+    int fatal_signal; /* for which harrow has killed the init, or 0 */
     bool has_leak_sanitizer;
     bool lost_main_thread; /* it has exited, and the others run on */
     uint64_t known_epolls; /* bit n: a descriptor whose number is n modulo 64 was accepted by epoll_wait */

@@ -189,6 +189,7 @@ const struct host_container *host_use_container(struct host *h, uint8_t node, co
         programs_add_image(&h->programs, p->image);
     }
     if (change_view(h, node, c, e) || choose_user(h, node, p, c, e)) return NULL;
+    if (p->image) host_provide_folders(h, node, c->confinement, p->env);
     h->node[node].containers[number] = c;
     return c;
 }

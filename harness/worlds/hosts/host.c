@@ -163,7 +163,34 @@ void host_show_folders(const struct host *h) {
     }
 }
 
+/* The user may have set the variable to any other folder. */
+static const char *assertions_folder(const char *variable, const char *node_folder) {
+    static const char name[] = "ANTITHESIS_OUTPUT_DIR=";
+    if (!begins_with(variable, name)) return NULL;
+    const char *path = variable + strlen(name);
+    return begins_with(path, node_folder) && !strchr(path + strlen(node_folder), '/') ? path : NULL;
+}
+
+/* Compose files and manifests have no `cluster.here`, and mount what they need. */
+void host_provide_folders(const struct host *h, uint8_t node, struct confinement *c, const char *const *env) {
+    const struct target *t = h->user.target;
+    const char *own = h->layout.nodes[node].folder;
+    if (t->folder && !(t->name && is_translated(t->name))) confinement_provide(c, t->folder, false);
+    confinement_provide(c, own, true);
+    for (; env && *env; env++) {
+        const char *assertions = assertions_folder(*env, own);
+        if (assertions) confinement_provide(c, assertions, true);
+    }
+}
+
+/* A suite only sleeps while its test commands run, so it would never reap their orphans. */
+bool host_is_init(const struct host *h, uint8_t node, const struct host_program *p) {
+    const struct service *service = service_of_node(&h->user.target->services, node);
+    return p->container.pod_number && !(service && service->is_suite);
+}
+
 void host_show_command(struct host *h, struct confinement *c, const char *const *argv, const char *const *env) {
+    if (confinement_view(c)) return;
     char *program = program_find(argv[0]), *real = program ? realpath(program, NULL) : NULL;
     if (real) confinement_show(c, real);
     free(real);

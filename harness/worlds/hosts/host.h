@@ -240,11 +240,14 @@ int host_open_program_log(struct host *h, uint8_t node, uint8_t program, const c
 int host_disk_error(const struct host *h); /* returns the errno of a real I/O error under a node's disk, or 0 */
 /* Closes the nodes' logs and disks, and saves the list of programs; see programs_save for `temporary`. */
 void host_close_nodes(struct host *h, const char *temporary);
-/* Makes visible in all confinements the run's and the target's folder, and what lies below /tmp of the target's
- * settings and of PATH. */
+/* Makes visible to all programs outside containers the run's and the target's folder, and what lies below /tmp of the
+ * target's settings and of PATH. */
 void host_show_folders(const struct host *h);
 /* The same for what a command names, in one confinement. `env` may be NULL. */
 void host_show_command(struct host *h, struct confinement *c, const char *const *argv, const char *const *env);
+/* Gives a container the node's folder, that for the assertions of its program, and `cluster.here`. */
+void host_provide_folders(const struct host *h, uint8_t node, struct confinement *c, const char *const *env);
+bool host_is_init(const struct host *h, uint8_t node, const struct host_program *p); /* it runs as process 1 */
 
 /* containers.c. Call the first before each start of a node's program. On failure, it returns NULL and sets e. */
 const struct host_container *host_use_container(struct host *h, uint8_t node, const struct host_program *p,

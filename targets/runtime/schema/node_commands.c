@@ -153,9 +153,11 @@ static const struct schema_field container_item = {.type = SCHEMA_TABLE, .fields
  *| In an image, the node does not inherit your environment. It gets `HOME` and `HOSTNAME` from harrow, then the
  *| image's variables, and then your `env`. If a variable is set twice, the later value wins.
  *|
- *| Besides the image's files, the node sees its data directory (`node.folder`) and the directory of the target file
- *| (`cluster.here`). `/dev` has only the usual devices of a container, such as `null` and `urandom`. harrow provides
- *| `/etc/hosts`, `/etc/hostname` and `/etc/resolv.conf`.
+ *| Besides the image's files and its mounts, the node sees its data directory (`node.folder`) and the directories for
+ *| its assertions. It can read, but not change, a directory of test commands that its service names, and the directory
+ *| of a target file in Lua (`cluster.here`). It sees no other file of this machine, even if its command names one.
+ *| `/dev` has only the usual devices of a container, such as `null` and `urandom`. harrow provides `/etc/hosts`,
+ *| `/etc/hostname` and `/etc/resolv.conf`.
  *|
  *| The commands of `prepare` and `restore` run in the image, with the user and volumes that the image itself
  *| declares. Client programs see this machine's files.

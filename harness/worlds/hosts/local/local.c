@@ -271,6 +271,7 @@ static int local_spawn(struct host *h, uint8_t node, const struct host_program *
                                 .pass = p->control,
                                 .confinement = c ? c->confinement : NULL,
                                 .is_main = is_alone,
+                                .is_init = host_is_init(h, node, p),
                                 .stdin_open = p->container.stdin_open,
                                 .shares = !is_alone,
                                 .patch_clock = l->has_clock,
@@ -448,6 +449,7 @@ static int local_spawn_command(void *local, const struct third_party_tool *tool,
     if (tool->directory) o.directory = tool->directory;
     o.read_only = tool->read_only;
     pid_t pid = complete_options(l, c, &o, e) ? -1 : process_spawn(&o, e);
+    if (pid < 0 && on_node && errno == ESRCH) error_set(e, TOOL_NODE_IS_DOWN);
     if (pid > 0) programs_add_name(&h->programs, tool->argv[0]);
     free_options(&o);
     free(env);

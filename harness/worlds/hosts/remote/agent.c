@@ -538,7 +538,10 @@ static int start_host(struct agent *a, const char *folder, int udp, struct error
     a->config.metrics.selectors = NULL;
     a->config.output.folder = folder;
     a->config.output.disks_folder = a->config.output.pcap_folder = NULL;
+    static char here[PATH_MAX];
+    snprintf(here, sizeof here, "%s" TARGET_FOLDER, folder);
     a->target = (struct target){.spec = "",
+                                .folder = here,
                                 .names = &start.names,
                                 .has_data_folder = json_true_at(m.json, "has_data_folder"),
                                 .third_party = json_true_at(m.json, "third_party"),

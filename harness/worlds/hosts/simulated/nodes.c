@@ -257,6 +257,7 @@ int simulated_spawn(struct host *h, uint8_t node, const struct host_program *p, 
                                      .streams = p->streams,
                                      .control = p->control >= 0 ? &p->control : NULL,
                                      .is_main = p->program == c->number,
+                                     .is_init = host_is_init(h, node, p),
                                      .stdin_open = p->container.stdin_open,
                                      .number = p->program,
                                      .container = c->number};

@@ -201,6 +201,12 @@ void test_kill(struct cluster *c, struct test_slot *slot, enum test_end end) {
     record_end(c, slot, end);
 }
 
+/* In real time, the exit of a pod's command is reported only after harrow has reaped the test commands beside it. */
+static bool has_lost_node(struct cluster *c, uint8_t node) {
+    if (node == NODE_NONE) return false;
+    return !runs_wholly(c, node) || (c->host->real_time && confinement_init_has_ended(c->host->confinement[node]));
+}
+
 /* The kill of a node may reach a command's child first, and the command may then exit with any status. */
 void tests_poll(struct cluster *c) {
     EACH_BUSY_SLOT(slot, c) {
@@ -209,7 +215,7 @@ void tests_poll(struct cluster *c) {
         inside_read_command(c, slot->assertions);
         host_trim_log(&slot->output);
         bool has_exited = tool_take_status(&slot->process, &status);
-        if (status && x->node != NODE_NONE && !runs_wholly(c, x->node)) slot->lost_node = true;
+        if (status && has_lost_node(c, x->node)) slot->lost_node = true;
         x->status = (uint8_t)status;
         if (has_exited && (status == 0 || !slot->lost_node))
             record_end(c, slot, TEST_EXITED);

@@ -14,7 +14,7 @@ struct test_folder {
     uint64_t version; /* of its assertions, when the command ended */
 };
 
-/* All confinements see this folder, and no fault reaches it. The suffix marks it as not being a node's data. */
+/* All test commands see this folder, and no fault reaches it. The suffix marks it as not being a node's data. */
 static const char *parent_folder(struct cluster *c) {
     return tests_text(c, "%s/.tests" HOST_ASSERTIONS_SUFFIX,
                       c->host->real_time ? c->config.output.folder : SIMULATED_FOLDER);
@@ -26,6 +26,8 @@ int test_make_folder(struct cluster *c, struct test_slot *slot, struct error *e)
     if (host_make_folder(parent, e) || host_make_folder(slot->folder, e)) return -1;
     chmod(parent, 0755); /* the command may run as another user */
     chmod(slot->folder, 0777);
+    if (slot->execution.node != NODE_NONE && node_service(c, slot->execution.node)->image)
+        confinement_provide(c->host->confinement[slot->execution.node], parent, true);
     return 0;
 }
 
