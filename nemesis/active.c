@@ -120,7 +120,8 @@ static int validate_spec(const struct faults *all, const struct fault_spec *spec
         return error_set(e, "idle cannot be combined with delete or program in one fault");
     if (spec->crash.flip && spec->crash.truncate_bytes)
         return error_set(e, "flip and truncate cannot be combined in one fault");
-    if (spec->file[0] && !disk_crash_damages(&spec->crash)) return error_set(e, "file needs flip or truncate");
+    if (spec->file[0] && spec->kind != FAULT_DISK && !disk_crash_damages(&spec->crash))
+        return error_set(e, "file needs flip or truncate");
     if (fault_needs(spec) & FAULT_STREAMS && validate_stream_fault(spec, e)) return -1;
     if (spec->kind == FAULT_TWIN && validate_twin(all->twins, spec, e)) return -1;
     if (spec->nth && !spec->message[0])

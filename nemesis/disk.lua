@@ -111,11 +111,19 @@ function disk.restore(who, options)
   end), "power")
 end
 
--- Makes the function disk.<what>, whose only option `key` sets the fault's `field`.
+-- Returns a fault of the kind "disk". `file` is the option of that name.
+local function disturb(what, who, strengths, file)
+  check_file("disk." .. what, file)
+  local built = on_nodes("disk", "disk " .. what:gsub("_", " "), who, strengths, file and function() return file end,
+    { file = file })
+  return file and core.declare(built, "disk", { file = file }) or built
+end
+
+-- Makes the function disk.<what>, whose option `key` sets the fault's `field`.
 local function fault(what, key, default, field)
   return function(who, options)
-    options = args.options_of("disk." .. what, options, { [key] = default })
-    return on_nodes("disk", "disk " .. what:gsub("_", " "), who, { [field] = options[key] })
+    options = args.options_of("disk." .. what, options, { [key] = default, file = args.none })
+    return disturb(what, who, { [field] = options[key] }, options.file)
   end
 end
 
@@ -133,6 +141,7 @@ end
 --| call takes the full delay.
 --| @arg who Who = "random" -- the nodes whose disk stalls
 --| @option by Range<seconds> = 0.2 -- the time added to each sync. With `math.huge`, syncs hang until the fault ends
+--| @option file string = all files -- a [pattern](faults.md#faults-of-some-files) for the files, such as `"*.wal"`
 --| @example disk.stall("leader", { by = math.huge })
 disk.stall = fault("stall", "by", 0.2, "stall")
 
@@ -140,6 +149,7 @@ disk.stall = fault("stall", "by", 0.2, "stall")
 --| Makes syncs report success without making anything durable. A later power loss can then lose the data.
 --| @arg who Who = "random" -- the nodes whose disk lies
 --| @option sync Range<probability> = 1 -- the probability that a sync does nothing
+--| @option file string = all files -- a [pattern](faults.md#faults-of-some-files) for the files, such as `"*.wal"`
 --| @example disk.lie("follower", { sync = 0.5 })
 disk.lie = fault("lie", "sync", 1, "sync_lie")
 
@@ -149,6 +159,7 @@ disk.lie = fault("lie", "sync", 1, "sync_lie")
 --| Many systems read their files only when they start, so combine this fault with a restart.
 --| @arg who Who = "random" -- the nodes whose reads fail
 --| @option read Range<probability> = 0.05 -- the probability that a read fails
+--| @option file string = all files -- a [pattern](faults.md#faults-of-some-files) for the files, such as `"*.wal"`
 --| @example all_of(disk.read_error(2, { read = 1 }), process.restart(2))
 disk.read_error = fault("read_error", "read", 0.05, "read_error")
 
@@ -158,6 +169,7 @@ disk.read_error = fault("read_error", "read", 0.05, "read_error")
 --| Many systems read their files only when they start, so combine this fault with a restart.
 --| @arg who Who = "random" -- the nodes whose reads are corrupted
 --| @option read Range<probability> = 0.01 -- the probability that a read is corrupted
+--| @option file string = all files -- a [pattern](faults.md#faults-of-some-files) for the files, such as `"*.wal"`
 --| @example all_of(disk.rot(2, { read = 1 }), process.restart(2))
 disk.rot = fault("rot", "read", 0.01, "read_rot")
 
@@ -167,18 +179,29 @@ disk.rot = fault("rot", "read", 0.01, "read_rot")
 --| A delay can outlast the fault, and a delay of an hour or more makes the disk hang. See `disk.stall`.
 --| @arg who Who = "random" -- the nodes whose disk is slow
 --| @option by Range<seconds> = 0.01 -- the time added to each call
+--| @option read Range<seconds> -- in place of `by`: the time added to each read. This needs real time
+--| @option write Range<seconds> -- the same for writes
+--| @option sync Range<seconds> -- the same for syncs, in any world
+--| @option file string = all files -- a [pattern](faults.md#faults-of-some-files) for the files, such as `"*.wal"`
 --| @example disk.slow("leader", { by = 0.05 })
-disk.slow = fault("slow", "by", 0.01, "io_delay")
+function disk.slow(who, options)
+  local o = args.options_of("disk.slow", options,
+    { by = 0.01, read = args.none, write = args.none, sync = args.none, file = args.none })
+  local delays = { read_delay = o.read, write_delay = o.write, stall = o.sync }
+  if next(delays) and options.by then core.fail("disk.slow: by excludes read, write and sync") end
+  return disturb("slow", who, next(delays) and delays or { io_delay = o.by }, o.file)
+end
 
 --| @function disk.error(who?, options?) -> Fault
 --| Makes syncs and writes fail with an I/O error.
 --| @arg who Who = "random" -- the nodes whose disk fails
 --| @option sync Range<probability> = 0.05 -- the probability that a sync fails
 --| @option write Range<probability> = 0 -- the probability that a write fails
+--| @option file string = all files -- a [pattern](faults.md#faults-of-some-files) for the files, such as `"*.wal"`
 --| @example disk.error("leader", { sync = 0.5 })
 function disk.error(who, options)
-  options = args.options_of("disk.error", options, { sync = 0.05, write = 0 })
-  return on_nodes("disk", "disk error", who, { sync_error = options.sync, write_error = options.write })
+  options = args.options_of("disk.error", options, { sync = 0.05, write = 0, file = args.none })
+  return disturb("error", who, { sync_error = options.sync, write_error = options.write }, options.file)
 end
 
 --| @function disk.full(who?, options?) -> Fault
@@ -195,10 +218,11 @@ end
 --| - A write through `mmap` succeeds, and so does creating a file or directory, although both can fail on ext4.
 --| @arg who Who = "random" -- the nodes whose disk is full
 --| @option bytes Range<bytes> = 1 -- the total capacity, including the space that is already in use
+--| @option file string = all files -- a [pattern](faults.md#faults-of-some-files) for the files, such as `"*.wal"`
 --| @example disk.full("leader")
 function disk.full(who, options)
-  options = args.options_of("disk.full", options, { bytes = 1 })
-  return on_nodes("disk", "disk full", who, { capacity = args.draw_whole("disk.full: bytes", options.bytes) })
+  options = args.options_of("disk.full", options, { bytes = 1, file = args.none })
+  return disturb("full", who, { capacity = args.draw_whole("disk.full: bytes", options.bytes) }, options.file)
 end
 
 return args.library("disk", disk)

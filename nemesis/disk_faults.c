@@ -2,6 +2,8 @@
 #include "nemesis/disk_faults.h"
 
 #include <fnmatch.h>
+#include <limits.h>
+#include <stdio.h>
 
 struct fault_evidence disk_evidence(const struct disk_counters *c) {
     return (struct fault_evidence){c->syncs_stalled + c->sync_errors + c->write_errors + c->syncs_lied +
@@ -21,7 +23,34 @@ size_t disk_choose_byte(struct bytes file, uint64_t *seen, struct prng *p) {
     return chosen;
 }
 
+/* Matches one directory level at a time. After a mismatch, only the latest ** needs to take one more level. */
+static bool levels_match(const char *pattern, const char *path) {
+    const char *after_stars = NULL, *taken_until = NULL;
+    while (*path) {
+        char wanted[FAULT_FILE_MAX], name[NAME_MAX + 1];
+        size_t wanted_size = strcspn(pattern, "/"), name_size = strcspn(path, "/");
+        snprintf(wanted, sizeof wanted, "%.*s", (int)wanted_size, pattern);
+        snprintf(name, sizeof name, "%.*s", (int)name_size, path);
+        const char *rest = pattern + wanted_size + (pattern[wanted_size] == '/');
+        if (strcmp(wanted, "**") == 0) {
+            if (!*rest) return true;
+            pattern = after_stars = rest;
+            taken_until = path;
+        } else if (fnmatch(wanted, name, 0) == 0) {
+            pattern = rest;
+            path += name_size + (path[name_size] == '/');
+        } else if (after_stars && (taken_until = strchr(taken_until, '/'))) {
+            pattern = after_stars;
+            path = ++taken_until;
+        } else {
+            return false;
+        }
+    }
+    return !*pattern;
+}
+
 bool disk_file_matches(const char *pattern, const char *path) {
+    if (*pattern == '/') return levels_match(pattern + 1, path);
     const char *slash = strrchr(path, '/');
     return !*pattern || fnmatch(pattern, path, 0) == 0 || (slash && fnmatch(pattern, slash + 1, 0) == 0);
 }

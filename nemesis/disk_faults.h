@@ -21,7 +21,8 @@ struct fault_evidence disk_evidence(const struct disk_counters *c); /* counts af
 /* Chooses a byte to damage among all files of a disk. Call it for each file, with *seen 0 at first; the last result
  * other than SIZE_MAX is the offset. Zeros are never chosen, because most zeros are reserved space. */
 size_t disk_choose_byte(struct bytes file, uint64_t *seen, struct prng *p);
-/* Returns whether a shell pattern matches the path of a file, or its last part. "" matches all files. */
+/* Returns whether the option `file` of a fault matches the path of a file, which has no leading slash. "" matches all
+ * files. docs/reference/faults.md has the rules. */
 bool disk_file_matches(const char *pattern, const char *path);
 /* Returns the size without the zeros at the end. Truncation counts from there, or it would only cut reserved space. */
 size_t disk_data_size(struct bytes file);

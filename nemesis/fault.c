@@ -70,9 +70,16 @@ int fault_kind_find(const char *name) {
 
 uint32_t fault_needs(const struct fault_spec *spec) {
     uint32_t needs = 1u << spec->kind | (spec->link.corrupt_ppm || spec->link.damage_ppm ? FAULT_CORRUPTION : 0);
+    if (fault_names_files(spec)) needs |= FAULT_DISK_FILES;
     EACH_FAULT_FIELD(row)
         if (row->needs && fault_field_get(row, spec)) needs |= row->needs;
     return needs;
+}
+
+void fault_add_probe_links(struct fault_spec *spec, uint32_t kubelet) {
+    assert(kubelet < LINK_ENDS_MAX);
+    spec->links[kubelet] |= spec->probe_requests;
+    for (uint32_t node = 0; node < NODES_MAX; node++) spec->links[node] |= (spec->probe_replies >> node & 1) << kubelet;
 }
 
 static bool only_delays(const struct link_condition *c) {
@@ -117,11 +124,14 @@ struct fault_scope fault_scope_of(const struct fault_spec *spec) {
     if (scope.changes_members) scope.nodes = spec->change.add | spec->change.learners | spec->change.remove;
     scope.destroys = (spec->kind == FAULT_KILL && spec->kill.forever) || kind_has(spec->kind, KIND_BYZANTINE);
     if (spec->kind == FAULT_DISK)
-        scope.disk_delay_ns = outlasts_ns(spec->disk.sync_stall_ns) + outlasts_ns(spec->disk.io_delay_ns);
+        scope.disk_delay_ns = outlasts_ns(spec->disk.sync_stall_ns) + outlasts_ns(spec->disk.io_delay_ns) +
+                              MAX(outlasts_ns(spec->disk.read_delay_ns), outlasts_ns(spec->disk.write_delay_ns));
+    scope.filters = fault_names_files(spec);
     scope.lingers_ns = scope.disk_delay_ns; /* an upper bound, which the injector replaces if the world can tell */
     if (spec->kind == FAULT_DNS || spec->kill.move || spec->kill.drop_names) scope.lingers_ns = names_lag_ns(spec);
     if (spec->kind != FAULT_LINK) return scope;
     memcpy(scope.links, spec->links, sizeof scope.links);
+    scope.nodes |= spec->probe_requests | spec->probe_replies; /* a failed probe makes a pod unready, or stops it */
     scope.filters = fault_has_filter(spec) || spec->message[0] || spec->nth;
     scope.cuts = (spec->link.cut || spec->link.hold) && !scope.filters;
     scope.filters |= fault_needs(spec) & FAULT_STREAMS;
@@ -169,6 +179,13 @@ struct link_condition link_condition_add(struct link_condition a, struct link_co
     return a;
 }
 
+struct disk_condition disk_condition_add(struct disk_condition a, struct disk_condition b) {
+#define DISK_FIELD(member, name, unit, low, high, combination, ...)                                                    \
+    a.member = COMBINE_##combination(a.member, b.member);
+#include "nemesis/faults.def"
+    return a;
+}
+
 void link_condition_begin(struct link_condition *c, uint64_t now_ns) {
     EACH_FAULT_FIELD(row) {
         if (row->unit != FAULT_MOMENT) continue;
@@ -180,10 +197,10 @@ void link_condition_begin(struct link_condition *c, uint64_t now_ns) {
 void node_condition_add(struct node_condition *c, const struct fault_spec *spec) {
     c->down |= kind_has(spec->kind, KIND_KILLS) && spec->kill.failed_starts == 0;
     c->paused |= spec->kind == FAULT_PAUSE;
+    if (spec->kind == FAULT_DISK && !fault_names_files(spec)) c->disk = disk_condition_add(c->disk, spec->disk);
 #define NODE_FIELD(of_kind, member, name, unit, low, high, combination, ...)                                           \
     if (spec->kind == FAULT_##of_kind) c->member = (FAULT_TYPE_##unit)COMBINE_##combination(c->member, spec->member);
 #define CLOCK_FIELD(member, ...) NODE_FIELD(CLOCK, clock.member, __VA_ARGS__)
-#define DISK_FIELD(member, ...) NODE_FIELD(DISK, disk.member, __VA_ARGS__)
 #define PREEMPT_FIELD(member, ...) NODE_FIELD(PREEMPT, preempt.member, __VA_ARGS__)
 #include "nemesis/faults.def"
 }

@@ -22,8 +22,9 @@
 #define FAULT_NAMES_MAX 256
 #define TASK_ARGUMENTS_BYTES_MAX 500 /* of their JSON text, for which every struct fault_spec has room */
 #define DYNAMIC_TTL_S 1u             /* of DNS answers if names may change: a correct program may keep one this long */
-#define DISK_HANG_NS (3600 * NS_PER_S) /* this delay of a disk, or a longer one, lasts until its fault ends */
-#define ALL_PROGRAMS UINT32_MAX        /* as a mask */
+#define DISK_HANG_NS (3600 * NS_PER_S)    /* this delay of a disk, or a longer one, lasts until its fault ends */
+#define ALL_PROGRAMS UINT32_MAX           /* as a mask */
+#define LINK_ENDS_MAX (ENDPOINTS_MAX + 2) /* a host of real processes also has an observer and a kubelet */
 
 enum fault_kind {
 #define FAULT_KIND(constant, ...) FAULT_##constant,
@@ -57,13 +58,17 @@ enum kind_trait {
 /* All TCP segments pass one place, where nemesis/streams can act on them. */
 #define FAULT_STREAMS (UINT32_C(128) << FAULT_KINDS)
 /* The capabilities that real processes lose on a machine without FUSE. */
-#define FAULT_FUSE (UINT32_C(1) << FAULT_POWER | FAULT_WHOLE_DISKS)
+#define FAULT_FUSE (UINT32_C(1) << FAULT_POWER | FAULT_WHOLE_DISKS | FAULT_DISK_FILES | FAULT_CALL_DELAYS)
 /* A kill can take a node's names away, or give it a new address. */
 #define FAULT_DROPS_NAMES (UINT32_C(256) << FAULT_KINDS)
 #define FAULT_MOVES (UINT32_C(512) << FAULT_KINDS)
 /* A twin can falsify the results that it sends to clients. */
 #define FAULT_LIES (UINT32_C(1024) << FAULT_KINDS)
-#define FAULT_CAPABILITIES_END (UINT64_C(2048) << FAULT_KINDS)
+/* A disk fault can hit only some files. */
+#define FAULT_DISK_FILES (UINT32_C(2048) << FAULT_KINDS)
+/* Reads and writes themselves can wait, and not only syncs. */
+#define FAULT_CALL_DELAYS (UINT32_C(4096) << FAULT_KINDS)
+#define FAULT_CAPABILITIES_END (UINT64_C(8192) << FAULT_KINDS)
 _Static_assert(FAULT_CAPABILITIES_END <= UINT64_C(1) << 32, "the needs of a fault are a mask of 32 bits");
 /* The capabilities for which a run needs dynamic names; see base/cluster/host_names.h. */
 #define FAULT_DYNAMIC_NAMES (UINT32_C(1) << FAULT_DNS | FAULT_DROPS_NAMES | FAULT_MOVES)
@@ -136,7 +141,7 @@ static inline bool disk_crash_damages(const struct disk_crash *c) {
 struct fault_spec {
     enum fault_kind kind;
     uint32_t nodes;                /* mask of the affected nodes; unused for LINK and MEMBERS */
-    uint32_t links[ENDPOINTS_MAX]; /* LINK: mask of receivers per sender */
+    uint32_t links[LINK_ENDS_MAX]; /* LINK: mask of receivers per sender */
     struct link_condition link;
     struct stream_condition stream; /* LINK */
 #define AIM_FIELD(kinds, member, unit, ...) FAULT_TYPE_##unit member;
@@ -157,6 +162,13 @@ struct fault_spec {
 static inline bool fault_has_filter(const struct fault_spec *spec) {
     return spec->filter[0] || spec->from_opener;
 }
+
+static inline bool fault_names_files(const struct fault_spec *spec) {
+    return spec->kind == FAULT_DISK && spec->file[0];
+}
+
+/* Adds the links of the probes that the fault hits. Only a host knows which endpoint its kubelet has. */
+void fault_add_probe_links(struct fault_spec *spec, uint32_t kubelet);
 
 /* The next two structs hold a FAULT_KIND row and a field row of faults.def. */
 struct fault_kind_row {
@@ -222,7 +234,7 @@ struct fault_scope {               /* the nodes and links that a fault affects *
     bool continues;
     enum fault_severity severity;
     uint8_t kind; /* enum fault_kind */
-    bool filters; /* it applies only to some of the packets on its links */
+    bool filters; /* it applies only to some of the packets on its links, or to some files */
 };
 struct fault_scope fault_scope_of(const struct fault_spec *spec);
 /* Sets sides[n] to the mask of the nodes that node n reaches and that reach n, directly or through other nodes.
@@ -256,6 +268,7 @@ struct fault_evidence {
 
 /* Combine the conditions of two active faults, as faults.def specifies. */
 struct link_condition link_condition_add(struct link_condition a, struct link_condition b);
+struct disk_condition disk_condition_add(struct disk_condition a, struct disk_condition b);
 void link_condition_begin(struct link_condition *c, uint64_t now_ns); /* sets c's nonzero MOMENT fields to now_ns */
 
 struct node_condition { /* the combined effect of the active faults on one node; all zero if none */
@@ -265,7 +278,7 @@ struct node_condition { /* the combined effect of the active faults on one node;
 #define NODE_FIELD(kind, member, name, unit, ...) FAULT_TYPE_##unit member;
 #include "nemesis/faults.def"
     struct clock_condition clock;
-    struct disk_condition disk;
+    struct disk_condition disk; /* without the faults that name files */
     struct preempt_condition preempt;
 };
 void node_condition_add(struct node_condition *c, const struct fault_spec *spec);

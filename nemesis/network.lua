@@ -8,18 +8,19 @@ local network = {}
 local colour = "#e377c2" -- differs from the colour of partitions
 
 -- Returns the links in one direction: between nodes unless clients = "only", and with clients if the options say so.
+-- The last two results are the nodes that `to` and `from` name, or nil.
 local function directed_links(cluster, options)
   local from, to = cluster:pick(options.from or "all"), cluster:pick(options.to or "all")
   local senders = lib.widen(cluster, options.from or "all", from)
   local receivers = lib.widen(cluster, options.to or "all", to)
   local links = lib.directed(options.clients == "only" and {} or senders, receivers)
   local detail = core.names(from) .. " -> " .. core.names(to)
-  if not options.clients then return links, detail end
+  if not options.clients then return links, detail, options.to and to, options.from and from end
   if options.from then lib.directed(senders, lib.clients(cluster), links) end
   if options.to then lib.directed(lib.clients(cluster), receivers, links) end
   return links, (options.clients == "only" and "" or detail .. " and ")
     .. (options.from and core.names(from) .. " -> " or "") .. "clients"
-    .. (options.to and " -> " .. core.names(to) or "")
+    .. (options.to and " -> " .. core.names(to) or ""), options.to and to, options.from and from
 end
 
 local function check_selections(what, options)
@@ -29,11 +30,12 @@ local function check_selections(what, options)
   if type(ends) ~= "table" or #ends ~= 2 or options.nodes or options.from or options.to or options.clients then
     core.fail(what .. ': between takes two selections, as in { "app", "db" }, and excludes nodes, from, to and clients')
   end
+  if options.probes then core.fail(what .. ": between excludes probes; use nodes, from or to") end
   lib.check_who(ends[1])
   lib.check_who(ends[2])
 end
 
-local function links_of(cluster, options)
+local function select_links(cluster, options)
   if options.between then
     local near, far = table.unpack(options.between)
     local a, b = cluster:pick(near), cluster:pick(far)
@@ -44,13 +46,30 @@ local function links_of(cluster, options)
   local picked = cluster:pick(options.nodes or "all")
   local selected = lib.widen(cluster, options.nodes or "all", picked)
   if options.clients == "only" then
-    return lib.both_ways(selected, lib.clients(cluster)), core.names(picked) .. " | clients"
+    return lib.both_ways(selected, lib.clients(cluster)), core.names(picked) .. " | clients", picked, picked
   end
   if not options.nodes then selected = lib.everyone(cluster) end
   local links = lib.both_ways(selected, lib.everyone(cluster))
   local detail = options.nodes and core.names(picked) or "all links"
-  if not options.clients then return links, detail end
-  return lib.both_ways(selected, lib.clients(cluster), links), detail .. " and clients"
+  if not options.clients then return links, detail, picked, picked end
+  return lib.both_ways(selected, lib.clients(cluster), links), detail .. " and clients", picked, picked
+end
+
+local function pods_among(nodes)
+  local pods = {}
+  for _, node in ipairs(nodes or {}) do
+    pods[#pods + 1] = (core.import("nemesis/services.lua").of_node(node) or {}).pod and node or nil
+  end
+  return pods[1] and pods
+end
+
+-- Returns the fields links, detail, probe_requests and probe_replies of a fault.
+local function links_of(cluster, options)
+  local links, detail, receivers, senders = select_links(cluster, options)
+  if not options.probes then return links, detail end
+  if options.probes ~= true then core.fail("probes must be true or false") end
+  local requests, replies = pods_among(receivers), pods_among(senders)
+  return links, detail .. ((requests or replies) and " and probes" or ""), requests, replies
 end
 
 --| @type LinkOptions [faults/network-faults]
@@ -72,6 +91,8 @@ end
 --|   combined with `nodes`, `from`, `to` or `clients`
 --| @option clients boolean|"only" = false -- `true` adds the links to the clients, and `"only"` selects only those
 --|   links. On these links, `to` selects requests to the given nodes, and `from` selects replies from them
+--| @option probes boolean = false -- adds the HTTP and TCP probes and hooks of [pods](kubernetes.md#pods), in the same
+--|   way as `clients`. With both options, `from` alone selects all that leaves a pod
 --| @option filter string -- only the packets that match this tcpdump expression, such as `"tcp port 7400"`
 --| @option from_opener boolean = false -- only the packets whose sender opened their TCP connection, even before the
 --|   fault. Replies pass, as in a stateful firewall. In UDP, the first datagram that arrives opens a flow, which ends
@@ -83,7 +104,7 @@ end
 -- Makes the function network.<what>. `strengths` has the names of its options and their defaults.
 local function link_fault(what, name, strengths, corrupt_regardless)
   local defaults = { nodes = args.none, from = args.none, to = args.none, clients = false, filter = args.none,
-    message = args.none, nth = args.none, between = args.none, from_opener = args.none }
+    message = args.none, nth = args.none, between = args.none, from_opener = args.none, probes = false }
   for key, value in pairs(strengths) do defaults[key] = value end
   if what == "corrupt" then defaults.checksums = args.none end -- so that an error lists it; network.corrupt reads it
   return function(options)
@@ -93,7 +114,7 @@ local function link_fault(what, name, strengths, corrupt_regardless)
     local fault = lib.primitive(name, colour, function(cluster)
       local spec = { kind = "link", filter = options.filter, corrupt_regardless = corrupt_regardless,
         message = options.message, nth = options.nth, from_opener = options.from_opener }
-      spec.links, spec.detail = links_of(cluster, options)
+      spec.links, spec.detail, spec.probe_requests, spec.probe_replies = links_of(cluster, options)
       for key in pairs(strengths) do
         local strength = options[key] and args.draw("network." .. what .. ": " .. key, options[key])
         local field = key == "by" and "delay" or key == "p" and what or key == "bytes_per_s" and "rate" or key

@@ -56,6 +56,7 @@ end
 --| @option nodes Who -- the requests that these nodes send or receive. It cannot be combined with `from` or `to`
 --| @option clients boolean|"only" = false -- `true` adds the requests of clients and test commands, and `"only"`
 --|   selects only those
+--| @option probes boolean = false -- adds the HTTP probes and hooks of [pods](kubernetes.md#pods)
 --| @option port integer = all ports -- the server's port
 --| @option method string = all methods -- any method, such as `"POST"` or `"LIST"`
 --| @option path string = all paths -- a shell pattern for the whole path without the query, such as `"/orders/*"`.
@@ -68,7 +69,7 @@ end
 -- `effect` returns the fields of the primitive fault that say what happens to a request.
 local function http_fault(what, name, defaults, effect)
   defaults.method, defaults.path, defaults.p, defaults.after = args.none, args.none, 1, false
-  defaults.nodes = args.none
+  defaults.nodes, defaults.probes = args.none, false
   return function(given, links_of)
     local options = read_options(what, given, defaults)
     if options.path and not tostring(options.path):find("^[/*]") then
@@ -80,7 +81,7 @@ local function http_fault(what, name, defaults, effect)
 
     return core.declare(lib.primitive(name .. (options.after and " after the effect" or ""), colour, function(cluster)
       local spec = effect(options)
-      spec.kind, spec.links, spec.detail = "link", links_of(cluster, options)
+      spec.kind, spec.links, spec.detail, spec.probe_requests, spec.probe_replies = "link", links_of(cluster, options)
       spec.port, spec.http_method, spec.http_path = options.port, options.method, options.path
       spec.http_fraction, spec.http_after = args.draw(what .. ": p", options.p), options.after
       return spec

@@ -13,7 +13,7 @@
 #define MEMBERS_MAX 15
 
 static inline uint32_t first_nodes(uint32_t count) { /* returns their mask */
-    return (1u << count) - 1;
+    return (uint32_t)((UINT64_C(1) << count) - 1);
 }
 
 /* Recordings, status messages and traces contain these numbers. */

@@ -13,7 +13,7 @@ const struct service_route *route_at(const struct host_names *names, uint32_t ad
     return NULL;
 }
 
-/* Without a ready pod, kube-proxy uses the draining ones (CategorizeEndpoints in pkg/proxy/topology.go). DNS does not. */
+/* Without a ready pod, kube-proxy uses the draining ones (pkg/proxy/topology.go in Kubernetes). DNS does not. */
 uint32_t route_serving(const struct host_names *names, const struct service_route *r) {
     uint32_t nodes = r->nodes & (r->not_ready ? names->table.present : names->table.ready);
     return nodes || !r->address ? nodes : r->nodes & names->table.draining;

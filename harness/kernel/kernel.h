@@ -40,6 +40,7 @@
 /* Stands for the caller's first host in kernel_connect and kernel_start_tool. The callbacks about links then get this
  * number for the packets of that connection or tool, so that the caller can spare them its faults. */
 #define KERNEL_OBSERVER KERNEL_HOSTS_MAX
+#define KERNEL_KUBELET (KERNEL_HOSTS_MAX + 1) /* a second such number, only for kernel_connect */
 #define KERNEL_PROCESSORS_MAX 64u
 #define KERNEL_WALL_START_NS (UINT64_C(1767225600) * NS_PER_S) /* the wall clock at time 0: 2026-01-01 */
 
@@ -65,8 +66,9 @@ struct kernel_events { /* callbacks; only kernel_run calls them */
     void (*on_crash)(void *ctx, uint8_t host, uint8_t number, const struct process_crash *crash);
     /* A program has opened a regular file for writing; `fd` is a borrowed copy. May be NULL. */
     void (*on_open)(void *ctx, uint8_t host, uint8_t container, int fd);
-    void (*on_read)(void *ctx, int fd);                     /* the same for reading, except in /proc and /sys */
-    uint64_t (*on_sync)(void *ctx, uint8_t host);           /* a program syncs a file; returns the duration in ns */
+    void (*on_read)(void *ctx, int fd); /* the same for reading, except in /proc and /sys */
+    /* A program syncs a file, to which the faults of that file alone add stall_ns. Returns the duration in ns. */
+    uint64_t (*on_sync)(void *ctx, uint8_t host, uint64_t stall_ns);
     struct filesystem *(*disk_of)(void *ctx, uint8_t host); /* NULL for a plain directory; may itself be NULL */
     void (*on_exec)(void *ctx, pid_t pid);                  /* a process is stopped after an exec; may be NULL */
     /* Called when a TCP segment leaves its host, before on_packet. May be NULL. */

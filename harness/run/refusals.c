@@ -12,7 +12,7 @@ static uint64_t needed_operations(const struct generator *g) {
 uint64_t run_certain_needs(const struct run_options *o, const struct scenario *s) {
     uint32_t skipped = o->without;
     if (skipped >> FAULT_KILL & 1) skipped |= FAULT_DROPS_NAMES | FAULT_MOVES;
-    if (skipped >> FAULT_DISK & 1) skipped |= FAULT_WHOLE_DISKS;
+    if (skipped >> FAULT_DISK & 1) skipped |= FAULT_WHOLE_DISKS | FAULT_DISK_FILES | FAULT_CALL_DELAYS;
 
     const struct world_config *w = &s->world;
     uint64_t needs = s->certain_needs & ~skipped;

@@ -128,6 +128,8 @@ const struct capability capabilities[] = {
     {1u << FAULT_CLOCK, "clock faults", NULL, ANYWHERE, .machine_lacks = lacks_clock_patch},
     {1u << FAULT_POWER, "power losses", NULL, ANYWHERE, .machine_lacks = lacks_fuse},
     {FAULT_WHOLE_DISKS, "full, slow or failing disks", NULL, ANYWHERE, .machine_lacks = lacks_fuse},
+    {FAULT_DISK_FILES, "disk faults of some files", "file_faults", KERNEL | LOCAL, .machine_lacks = lacks_fuse},
+    {FAULT_CALL_DELAYS, "delays of reads or writes alone", "call_delays", LOCAL | HOSTS, .machine_lacks = lacks_fuse},
     {1u << FAULT_DISK, "disk faults", NULL, ANYWHERE, .machine_lacks = lacks_syncs},
     {1u << FAULT_PREEMPT, "preemption of threads", "preempt", KERNEL},
     {1u << FAULT_MEMBERS, "membership changes", "membership", ANYWHERE, lacks_membership},

@@ -7,6 +7,7 @@
 #include "nemesis/filesystem/internal.h"
 
 struct chosen_byte { /* the byte chosen so far */
+    struct filesystem *filesystem;
     struct prng *prng;
     const char *pattern;
     const char *reading; /* the file that is being read */
@@ -29,7 +30,10 @@ static int choose_in_piece(void *ctx, struct bytes data, uint64_t offset) {
 static int choose_in_file(void *ctx, const FTSENT *entry, const char *below) {
     struct chosen_byte *c = ctx;
     c->reading = below + 1;
-    if (entry->fts_info != FTS_F || !disk_file_matches(c->pattern, c->reading)) return 0;
+    pthread_mutex_lock(&c->filesystem->state);
+    bool matches = entry->fts_info == FTS_F && path_matches(c->filesystem, c->pattern, c->reading);
+    pthread_mutex_unlock(&c->filesystem->state);
+    if (!matches) return 0;
     int fd = open(entry->fts_path, O_RDWR | O_CLOEXEC); /* skips a file that we could not change */
     if (fd < 0) return 0;
     int error = visit_data(fd, 0, (uint64_t)entry->fts_statp->st_size, choose_in_piece, c);
@@ -60,7 +64,7 @@ static int damage_file(int fd, struct chosen_byte *c, struct disk_crash how, str
 }
 
 int filesystem_damage(struct filesystem *f, struct disk_crash how, const char *pattern, struct error *e) {
-    struct chosen_byte c = {.prng = &f->prng, .pattern = pattern};
+    struct chosen_byte c = {.filesystem = f, .prng = &f->prng, .pattern = pattern};
     int error = walk_folder(f->backing, choose_in_file, &c);
     if (!error && !c.path) return 1;
 

@@ -117,11 +117,12 @@ static void change_add(struct filesystem *f, struct node *n, struct change *c) {
 
 /* Returns how many bytes the disk lacks for the part of [from, end) that is neither reserved nor written yet. */
 static uint64_t space_lacking(struct filesystem *f, struct node *n, uint64_t from, uint64_t end) {
-    if (!filesystem_condition_now(f).capacity_bytes) return 0;
+    uint64_t capacity_bytes = file_condition(f, n).capacity_bytes;
+    if (!capacity_bytes) return 0;
     from = larger_of(from, space_reserved(f, n->number));
     off_t hole = lseek(n->data, (off_t)from, SEEK_HOLE);
     if (hole > 0) from = (uint64_t)hole;
-    return end > from ? end - from - smaller_of(end - from, space_left(f)) : 0;
+    return end > from ? end - from - smaller_of(end - from, space_left(f, capacity_bytes)) : 0;
 }
 
 /* Writes to the backing file. For an append, sets w->offset. If only a part fits, lowers w->size, as in write(2). */

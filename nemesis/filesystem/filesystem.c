@@ -1,5 +1,5 @@
 /*
- * Creates, mounts and frees the file system, and keeps its condition, its counters and the count of used space.
+ * Creates, mounts and frees the file system, and keeps its counters and the count of used space.
  *
  * We mount it without fusermount. A thread that takes a request starts another one if none is idle, so a stalled sync
  * holds up nothing else.
@@ -31,13 +31,6 @@ bool filesystem_fault_occurs(struct filesystem *f, uint32_t ppm, uint64_t *count
     if (occurs && counter) ++*counter;
     pthread_mutex_unlock(&f->state);
     return occurs;
-}
-
-struct disk_condition filesystem_condition_now(struct filesystem *f) {
-    pthread_mutex_lock(&f->state);
-    struct disk_condition c = f->condition;
-    pthread_mutex_unlock(&f->state);
-    return c;
 }
 
 void filesystem_count(struct filesystem *f, uint64_t *counter, uint64_t by) {
@@ -86,39 +79,12 @@ static int subtract_file(void *ctx, const FTSENT *entry, const char *below) {
     return s->left ? 0 : ENOSPC;
 }
 
-uint64_t space_left(struct filesystem *f) {
-    struct space_survey s = {f, filesystem_condition_now(f).capacity_bytes};
+uint64_t space_left(struct filesystem *f, uint64_t capacity_bytes) {
+    struct space_survey s = {f, capacity_bytes};
     if (!s.left) return UINT64_MAX;
     walk_folder(f->backing, subtract_file, &s);
     map64_free(&s.seen);
     return s.left;
-}
-
-static void drop_cache(struct filesystem *f, struct node *n, void *only_if_read) {
-    if (!n->folder && (atomic_exchange(&n->was_read, false) || !*(bool *)only_if_read)) node_drop_cache(f, n);
-}
-
-void filesystem_expire_reads(struct filesystem *f) {
-    nodes_visit(f, drop_cache, &(bool){true});
-}
-
-static void set_condition(struct filesystem *f, struct disk_condition c) {
-    pthread_mutex_lock(&f->state);
-    f->condition = c;
-    pthread_mutex_unlock(&f->state);
-}
-
-/* A request that hangs keeps its page locked, and dropping the cache waits for that lock. Only the caller can end the
- * hang, so that would be a deadlock. The cache is therefore dropped before a hang begins and after it has ended. */
-void filesystem_condition(struct filesystem *f, const struct disk_condition *c) {
-    struct disk_condition before = filesystem_condition_now(f), meanwhile = *c;
-    bool hangs = c->io_delay_ns >= DISK_HANG_NS, still_hangs = hangs && before.io_delay_ns >= DISK_HANG_NS;
-    if (!still_hangs && (reads_are_faulty(c) || reads_are_faulty(&before))) {
-        if (hangs) meanwhile.io_delay_ns = 1; /* any delay keeps reads from filling the cache again */
-        set_condition(f, meanwhile);
-        nodes_visit(f, drop_cache, &(bool){false});
-    }
-    set_condition(f, *c);
 }
 
 void filesystem_configure(struct filesystem *f, struct filesystem_settings s) {
@@ -297,6 +263,7 @@ void filesystem_free(struct filesystem *f) {
     if (f->trash >= 0) rmdir(f->trash_path);
     free(f->trash_path);
     losses_clear(f);
+    conditions_free(f);
     map64_free(&f->reserved);
     free(f->losses);
     free(f->name_changes);

@@ -30,6 +30,18 @@ struct filesystem_settings {
 void filesystem_configure(struct filesystem *f, struct filesystem_settings s); /* call it before any program runs */
 void filesystem_condition(struct filesystem *f, const struct disk_condition *c);
 struct disk_condition filesystem_condition_now(struct filesystem *f);
+
+struct file_fault { /* adds to the condition of the files that match */
+    const char *pattern;
+    struct disk_condition condition;
+};
+/* Replaces all faults that name files. */
+void filesystem_set_file_faults(struct filesystem *f, const struct file_fault *faults, size_t count);
+/* Returns the totals of the calls on matching files, while faults with this pattern were active. */
+struct fault_evidence filesystem_file_evidence(struct filesystem *f, const char *pattern);
+/* Says that a container sees `source`, a path relative to the mount point, at the absolute path `target`. */
+void filesystem_add_view(struct filesystem *f, const char *source, const char *target);
+bool filesystem_has_read_faults(struct filesystem *f); /* for any file */
 /* Drops what programs have read from the page cache, so that read faults reach their next reads. */
 void filesystem_expire_reads(struct filesystem *f);
 
@@ -46,7 +58,8 @@ struct disk_sync filesystem_begin_sync(struct filesystem *f);
 /* Until the next call, a program's sync returns at once and only begins *s, which the caller ends later. It covers at
  * most the range that *s has now. NULL ends the capture. */
 void filesystem_capture_sync(struct filesystem *f, struct disk_sync *s);
-int filesystem_end_sync(struct filesystem *f, const struct disk_sync *s); /* returns 0 or an errno value */
+bool filesystem_sync_hangs(struct filesystem *f, const struct disk_sync *s); /* under the present faults */
+int filesystem_end_sync(struct filesystem *f, const struct disk_sync *s);    /* returns 0 or an errno value */
 bool filesystem_holds(const char *path); /* returns whether the file is on a file system of this kind */
 
 #define WRITEBACK_TICKS 30

@@ -1,7 +1,8 @@
 /*
  * Private to nemesis/filesystem.
  *   damage.c      flips a bit in a file, or truncates it
- *   filesystem.c  creates and mounts the file system, runs its threads, and keeps its condition and counters
+ *   filesystem.c  creates and mounts the file system, runs its threads, and keeps its counters
+ *   conditions.c  keeps the faults, and finds those of a file
  *   serve.c       answers FUSE requests
  *   inodes.c      tracks files and folders
  *   data_log.c    the undo log of a file's bytes, and the pages that were changed through mmap
@@ -108,6 +109,17 @@ struct folder_handle { /* an open folder */
     struct folder_handle *previous, *next;
 };
 
+struct file_rule { /* the active faults with one pattern; it outlives them, since it has their totals */
+    char *pattern;
+    bool is_active;
+    struct disk_condition condition;
+    struct fault_evidence evidence;
+};
+
+struct file_view { /* see filesystem_add_view; neither path has a leading slash */
+    char *source, *target;
+};
+
 struct worker {
     struct filesystem *filesystem;
     pthread_t thread;
@@ -142,8 +154,15 @@ struct filesystem {
     bool stopping, closing; /* the power is off; the workers are ending */
     struct worker workers[WORKERS_MAX];
     size_t workers_count, workers_idle;
-    struct disk_sync *capture; /* see filesystem_capture_sync */
-    struct disk_condition condition;
+    struct disk_sync *capture;           /* see filesystem_capture_sync */
+    struct disk_condition condition;     /* of all files */
+    struct disk_condition of_some_files; /* the sum of the active rules */
+    _Atomic bool has_active_rules;       /* it may be read without the lock */
+    bool defers_hangs;                   /* see finish_change */
+    struct file_rule *rules;
+    size_t rules_count, rules_capacity;
+    struct file_view *views;
+    size_t views_count, views_capacity;
     struct disk_counters counters;
     struct prng prng;
     struct map64 reserved;  /* maps an inode number to the bytes that fallocate reserved at the start of the file */
@@ -160,17 +179,42 @@ static inline uint64_t larger_of(uint64_t a, uint64_t b) {
 
 /* Returns true with the probability `ppm`, and then increments *counter unless it is NULL. */
 bool filesystem_fault_occurs(struct filesystem *f, uint32_t ppm, uint64_t *counter);
-static inline bool reads_are_faulty(const struct disk_condition *c) {
-    return c->read_error_ppm || c->read_rot_ppm || c->io_delay_ns;
-}
 void filesystem_count(struct filesystem *f, uint64_t *counter, uint64_t by);
 /* Saves `error` for filesystem_host_error if it means that the real disk is full or broken. Returns `error`. */
 int filesystem_record_error(struct filesystem *f, int error);
 uint64_t space_reserved(struct filesystem *f, ino_t number);
 void space_set_reserved(struct filesystem *f, ino_t number, uint64_t bytes);
-uint64_t space_left(struct filesystem *f); /* UINT64_MAX unless the condition limits the capacity */
+uint64_t space_left(struct filesystem *f, uint64_t capacity_bytes); /* UINT64_MAX if that is 0 */
 int session_open(struct filesystem *f, struct error *e);
 void session_close(struct filesystem *f); /* works even if processes have open files */
+
+/* conditions.c */
+
+static inline uint64_t read_delay_of(const struct disk_condition *c) {
+    return c->io_delay_ns + c->read_delay_ns;
+}
+
+static inline uint64_t write_delay_of(const struct disk_condition *c) {
+    return c->io_delay_ns + c->write_delay_ns;
+}
+
+static inline uint64_t sync_delay_of(const struct disk_condition *c) {
+    return c->sync_stall_ns;
+}
+
+static inline bool reads_are_faulty(const struct disk_condition *c) {
+    return c->read_error_ppm || c->read_rot_ppm || read_delay_of(c);
+}
+
+/* Returns the sum of the faults that hit a file. NULL stands for the disk as a whole. */
+struct disk_condition file_condition(struct filesystem *f, const struct node *n);
+struct disk_condition file_condition_locked(const struct filesystem *f, const struct node *n); /* needs `state` */
+/* Adds to the evidence of the faults that name the file. n may be NULL. */
+void file_count(struct filesystem *f, const struct node *n, struct fault_evidence more);
+bool delays_some_writes(struct filesystem *f);
+/* Like disk_file_matches, but an absolute pattern sees the path as the node's containers do. Needs the lock `state`. */
+bool path_matches(const struct filesystem *f, const char *pattern, const char *path);
+void conditions_free(struct filesystem *f);
 
 /* inodes.c */
 

@@ -81,7 +81,7 @@ int filesystem_copy_image(struct filesystem *f, const struct filesystem *from, s
 
 int filesystem_copy(struct filesystem *f, struct filesystem *from, struct error *e) {
     /* On a slow disk, this would block. The copy then lacks unsynced mapped pages, as after a power loss. */
-    if (!filesystem_condition_now(from).io_delay_ns) mapped_store_all(from);
+    if (!delays_some_writes(from)) mapped_store_all(from);
     int error = replace_folder(f->backing, from->backing);
     return error ? error_set(e, "cannot copy the disk %s: %s", from->backing, strerror(error)) : 0;
 }

@@ -44,17 +44,25 @@ static bool is_killed(pid_t thread) {
     return killed;
 }
 
-/* Waits for duration_ns from start_ns on. If the disk hangs, waits until `delay_ns`, a member of f->condition, no
- * longer says so. Returns false if the process is killed or the power is cut first. */
-static bool wait_for(struct filesystem *f, fuse_req_t request, uint64_t start_ns, uint64_t duration_ns,
-                     const uint64_t *delay_ns) {
+typedef uint64_t delay_getter(const struct disk_condition *c);
+
+static uint64_t delay_now(const struct filesystem *f, const struct node *n, delay_getter *delay_of) {
+    struct disk_condition c = file_condition_locked(f, n);
+    return delay_of(&c);
+}
+
+/* Waits for duration_ns from start_ns on. If the disk hangs, waits until the file's delay no longer says so. Returns
+ * false if the process is killed or the power is cut first. */
+static bool wait_for(fuse_req_t request, const struct node *n, uint64_t start_ns, uint64_t duration_ns,
+                     delay_getter *delay_of) {
+    struct filesystem *f = filesystem_of(request);
     bool aborted = false, hangs = duration_ns >= DISK_HANG_NS;
     uint64_t due_ns = hangs ? UINT64_MAX : start_ns + duration_ns;
     pthread_mutex_lock(&f->state);
     for (;;) {
         uint64_t now = monotonic_ns(), until = now + KILL_POLL_NS < due_ns ? now + KILL_POLL_NS : due_ns;
         aborted = f->stopping;
-        if (aborted || now >= due_ns || (hangs && *delay_ns < DISK_HANG_NS)) break;
+        if (aborted || now >= due_ns || (hangs && delay_now(f, n, delay_of) < DISK_HANG_NS)) break;
         if (fuse_req_interrupted(request)) {
             pthread_mutex_unlock(&f->state);
             aborted = is_killed(fuse_req_ctx(request)->pid);
@@ -69,13 +77,16 @@ static bool wait_for(struct filesystem *f, fuse_req_t request, uint64_t start_ns
 }
 
 /* Reads the delay and counts it under one lock. So when a fault has ended, all calls that it delays are counted. */
-static bool wait_io_delay(struct filesystem *f, fuse_req_t request, const struct disk_condition *c) {
-    if (c->io_delay_ns == 0) return true;
+static bool wait_io_delay(fuse_req_t request, const struct node *n, const struct disk_condition *c,
+                          delay_getter *delay_of) {
+    struct filesystem *f = filesystem_of(request);
+    file_count(f, n, (struct fault_evidence){delay_of(c) != 0, 1});
+    if (delay_of(c) == 0) return true;
     pthread_mutex_lock(&f->state);
-    uint64_t start_ns = monotonic_ns(), delay_ns = f->condition.io_delay_ns;
+    uint64_t start_ns = monotonic_ns(), delay_ns = delay_now(f, n, delay_of);
     if (delay_ns) disk_count_delay(&f->counters, start_ns, delay_ns);
     pthread_mutex_unlock(&f->state);
-    return wait_for(f, request, start_ns, delay_ns, &f->condition.io_delay_ns);
+    return wait_for(request, n, start_ns, delay_ns, delay_of);
 }
 
 static void on_init(void *ctx, struct fuse_conn_info *c) {
@@ -212,7 +223,7 @@ static void on_statfs(fuse_req_t request, fuse_ino_t number) {
     struct statvfs st;
     if (reply_if_error(request, fstatvfs(f->trash, &st) ? errno : 0)) return;
     if (f->settings.simulated) st.f_bavail = st.f_bfree = UINT32_MAX; /* the machine's free memory must not show */
-    uint64_t left = space_left(f) / st.f_frsize;
+    uint64_t left = space_left(f, filesystem_condition_now(f).capacity_bytes) / st.f_frsize;
     filesystem_count(f, &f->counters.limits_shown, left < st.f_bavail);
     if (left < st.f_bavail) st.f_bavail = st.f_bfree = left;
     fuse_reply_statfs(request, &st);
@@ -227,7 +238,7 @@ static int open_node(struct filesystem *f, struct node *n, struct fuse_file_info
     n->opens++;
     pthread_mutex_unlock(&f->table);
     if ((file->flags & O_ACCMODE) == O_RDWR) n->may_be_mapped = true;
-    struct disk_condition c = filesystem_condition_now(f);
+    struct disk_condition c = file_condition(f, n);
     file->keep_cache = !reads_are_faulty(&c);
 #if FUSE_VERSION >= FUSE_MAKE_VERSION(3, 11)
     /* Kernels such as Debian 13's lock the file to flush it, so a reader's close would wait for a stalled sync. */
@@ -279,6 +290,12 @@ static void on_release(fuse_req_t request, fuse_ino_t number, struct fuse_file_i
     fuse_reply_err(request, 0);
 }
 
+static bool call_is_hit(struct filesystem *f, const struct node *n, uint32_t ppm, uint64_t *counter) {
+    bool is_hit = filesystem_fault_occurs(f, ppm, counter);
+    if (is_hit) file_count(f, n, (struct fault_evidence){.affected = 1});
+    return is_hit;
+}
+
 static void flip_random_bit(struct filesystem *f, uint8_t *data, size_t size) {
     pthread_mutex_lock(&f->state);
     uint64_t bit = prng_below(&f->prng, (uint64_t)size * 8);
@@ -293,19 +310,18 @@ static bool refuse_unaligned(fuse_req_t request, const struct fuse_file_info *fi
 
 static void on_read(fuse_req_t request, fuse_ino_t number, size_t size, off_t offset, struct fuse_file_info *file) {
     struct filesystem *f = filesystem_of(request);
-    struct disk_condition c = filesystem_condition_now(f);
+    struct node *n = node_in(request, number);
+    struct disk_condition c = file_condition(f, n);
     if (refuse_unaligned(request, file, size, offset)) return;
     filesystem_count(f, &f->counters.reads, 1);
     bool fails =
-        !wait_io_delay(f, request, &c) || filesystem_fault_occurs(f, c.read_error_ppm, &f->counters.read_errors);
+        !wait_io_delay(request, n, &c, read_delay_of) || call_is_hit(f, n, c.read_error_ppm, &f->counters.read_errors);
     if (reply_if_error(request, fails ? EIO : 0)) return;
     if (size > READ_BYTES_MAX) size = READ_BYTES_MAX;
     uint8_t *data = xmalloc(size);
-    struct node *n = node_in(request, number);
     ssize_t got = mapped_read(n, data, size, (uint64_t)offset);
     if (reads_are_faulty(&c)) n->was_read = true;
-    if (got > 0 && filesystem_fault_occurs(f, c.read_rot_ppm, &f->counters.bits_rotted))
-        flip_random_bit(f, data, (size_t)got);
+    if (got > 0 && call_is_hit(f, n, c.read_rot_ppm, &f->counters.bits_rotted)) flip_random_bit(f, data, (size_t)got);
     if (!reply_if_error(request, got < 0 ? filesystem_record_error(f, errno) : 0))
         fuse_reply_buf(request, (char *)data, (size_t)got);
     free(data);
@@ -317,9 +333,9 @@ static void on_write(fuse_req_t request, fuse_ino_t number, const char *data, si
                      struct fuse_file_info *file) {
     struct filesystem *f = filesystem_of(request);
     struct node *n = node_in(request, number);
-    struct disk_condition c = filesystem_condition_now(f);
+    struct disk_condition c = file_condition(f, n);
     if (file->writepage) {
-        wait_io_delay(f, request, &c);
+        wait_io_delay(request, n, &c, write_delay_of);
         mapped_write(n, data, size, (uint64_t)offset);
         fuse_reply_write(request, size);
         return;
@@ -329,9 +345,11 @@ static void on_write(fuse_req_t request, fuse_ino_t number, const char *data, si
     struct write_request w = {
         data, size, (uint64_t)offset, file->flags & O_APPEND, writer, .direct = file->flags & O_DIRECT};
     int error = EIO;
-    if (wait_io_delay(f, request, &c) && !filesystem_fault_occurs(f, c.write_error_ppm, &f->counters.write_errors)) {
+    if (wait_io_delay(request, n, &c, write_delay_of) &&
+        !call_is_hit(f, n, c.write_error_ppm, &f->counters.write_errors)) {
         error = data_write(f, n, &w);
         filesystem_count(f, error || w.size < size ? &f->counters.write_errors : &f->counters.writes, 1);
+        if (error == ENOSPC || w.size < size) file_count(f, n, (struct fault_evidence){.affected = 1});
     }
     if (!reply_if_error(request, error)) fuse_reply_write(request, w.size);
 }
@@ -341,6 +359,7 @@ static void on_fallocate(fuse_req_t request, fuse_ino_t number, int mode, off_t 
     struct filesystem *f = filesystem_of(request);
     int error = data_allocate(f, node_in(request, number), mode, (uint64_t)offset, (uint64_t)length);
     filesystem_count(f, &f->counters.write_errors, error == ENOSPC);
+    file_count(f, node_in(request, number), (struct fault_evidence){error == ENOSPC, 1});
     fuse_reply_err(request, error);
 }
 
@@ -370,7 +389,8 @@ static void on_fsync(fuse_req_t request, fuse_ino_t number, int data_only, struc
     int error = 0;
     if (!sync_begin_file(f, n, fuse_req_ctx(request)->pid, &s)) {
         error = sync_backing(f, n);
-        if (!error && !wait_for(f, request, start_ns, s.duration_ns, &f->condition.sync_stall_ns)) error = EIO;
+        if (!error && !f->settings.simulated && !wait_for(request, n, start_ns, s.duration_ns, sync_delay_of))
+            error = EIO;
         if (!error) error = filesystem_end_sync(f, &s);
     }
     fuse_reply_err(request, error);

@@ -10,9 +10,9 @@
 #include "nemesis/filesystem/internal.h"
 
 /* Call it after the sync has stored its mapped pages. Their write errors show as an error of the sync. */
-static void begin_sync(struct filesystem *f, struct disk_sync *s, size_t pages) {
+static void begin_sync(struct filesystem *f, const struct node *n, struct disk_sync *s, size_t pages) {
     pthread_mutex_lock(&f->state);
-    const struct disk_condition *c = &f->condition;
+    const struct disk_condition now = file_condition_locked(f, n), *c = &now;
     s->end = f->sequence;
     s->duration_ns = c->sync_stall_ns;
     if (f->settings.sync_max_ns)
@@ -22,11 +22,12 @@ static void begin_sync(struct filesystem *f, struct disk_sync *s, size_t pages) 
     f->counters.syncs++;
     if (c->sync_stall_ns) disk_count_delay(&f->counters, monotonic_ns(), s->duration_ns);
     pthread_mutex_unlock(&f->state);
+    file_count(f, n, (struct fault_evidence){c->sync_stall_ns != 0, 1});
 }
 
 struct disk_sync filesystem_begin_sync(struct filesystem *f) {
     struct disk_sync s = {.scope = SYNC_DISK, .to = UINT64_MAX};
-    begin_sync(f, &s, mapped_store_all(f));
+    begin_sync(f, NULL, &s, mapped_store_all(f));
     return s;
 }
 
@@ -44,7 +45,7 @@ bool sync_begin_file(struct filesystem *f, struct node *n, pid_t thread, struct 
     if (first) s->from = capture->from, s->to = capture->to;
     pthread_mutex_unlock(&f->state);
     data_claim_writes(n, thread, &s->from, &s->to);
-    begin_sync(f, s, mapped_store(f, n, s->from, s->to));
+    begin_sync(f, n, s, mapped_store(f, n, s->from, s->to));
     if (!capture) return false;
     pthread_mutex_lock(&f->state);
     if (!first) { /* one call syncs several times, such as an msync of two files */
@@ -78,10 +79,26 @@ static void complete_sync(struct filesystem *f, const struct disk_sync *s, uint6
     node_drop(f, n);
 }
 
+static struct node *hold_file_of(struct filesystem *f, const struct disk_sync *s) { /* may return NULL */
+    return s->scope == SYNC_FILE ? node_hold_by_number(f, s->file) : NULL;
+}
+
+bool filesystem_sync_hangs(struct filesystem *f, const struct disk_sync *s) {
+    struct node *n = hold_file_of(f, s);
+    bool hangs = file_condition(f, n).sync_stall_ns >= DISK_HANG_NS;
+    node_drop(f, n);
+    return hangs;
+}
+
 int filesystem_end_sync(struct filesystem *f, const struct disk_sync *s) {
     if (s->scope == SYNC_NOTHING) return 0;
     bool failed = filesystem_fault_occurs(f, s->error_ppm, &f->counters.sync_errors);
-    if (!failed && filesystem_fault_occurs(f, s->lie_ppm, &f->counters.syncs_lied)) return 0;
+    bool lies = !failed && filesystem_fault_occurs(f, s->lie_ppm, &f->counters.syncs_lied);
+    struct node *hit = failed || lies ? hold_file_of(f, s) : NULL;
+    file_count(f, hit, (struct fault_evidence){.affected = 1});
+    node_drop(f, hit);
+    if (lies) return 0;
+
     pthread_mutex_lock(&f->state);
     bool off = f->stopping;
     uint64_t failure = failed ? prng_next(&f->prng) | 1 : 0;
@@ -97,7 +114,7 @@ bool filesystem_holds(const char *path) {
 
 void filesystem_writeback_tick(struct filesystem *f) {
     /* On a slow disk, fetching the mapped pages would block the caller. */
-    if (!filesystem_condition_now(f).io_delay_ns) mapped_store_all(f);
+    if (!delays_some_writes(f)) mapped_store_all(f);
     uint64_t *oldest = &f->tick_sequences[f->ticks++ % WRITEBACK_TICKS];
     if (*oldest) complete_sync(f, &(struct disk_sync){.scope = SYNC_DISK, .to = UINT64_MAX, .end = *oldest}, 0);
     *oldest = f->sequence;

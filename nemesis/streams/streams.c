@@ -69,7 +69,7 @@ struct passage { /* a segment on its way */
 #define EACH_RULE(r, all) for (struct rule *r = (all)->rules; r != (all)->rules + (all)->count; r++)
 
 static bool is_on_link(const struct rule *r, uint8_t from, uint8_t to) {
-    return from < ENDPOINTS_MAX && to < ENDPOINTS_MAX && r->spec->links[from] >> to & 1;
+    return from < LINK_ENDS_MAX && to < LINK_ENDS_MAX && r->spec->links[from] >> to & 1;
 }
 
 static bool has_port(const struct rule *r, uint16_t port) {

@@ -71,7 +71,7 @@ void log_event(struct net_switch *s, const char *event, json_t *more) {
 static json_t *rule_json(const struct rule *r) {
     const struct link_condition *c = &r->condition;
     json_t *links = json_array();
-    for (int from = 0; from < ENDPOINTS_MAX; from++)
+    for (int from = 0; from < SWITCH_PORTS_MAX; from++)
         for (int to = 0; to < SWITCH_PORTS_MAX; to++)
             if (r->links[from] >> to & 1) json_array_append_new(links, json_pack("[i,i]", from, to));
     json_t *condition = json_object();
@@ -94,12 +94,10 @@ static void rule_clear(struct rule *r) {
     *r = (struct rule){0};
 }
 
-static uint32_t add_rule(struct net_switch *s, const uint32_t links[ENDPOINTS_MAX], struct rule added,
-                         const char *filter, struct error *e) {
-    memcpy(added.links, links, ENDPOINTS_MAX * sizeof *links);
-    for (uint32_t from = 0; from < ENDPOINTS_MAX; from++) {
+static uint32_t add_rule(struct net_switch *s, struct rule added, const char *filter, struct error *e) {
+    for (uint32_t from = 0; from < SWITCH_PORTS_MAX; from++) {
         added.links[from] &= ~(UINT32_C(1) << from);
-        uint32_t existing = from < s->options.endpoints ? (UINT32_C(1) << s->options.endpoints) - 1 : 0;
+        uint32_t existing = from < s->options.endpoints ? first_nodes(s->options.endpoints) : 0;
         if (added.links[from] & ~existing) {
             error_set(e, "the rule names a link that does not exist; the switch has %u endpoints",
                       s->options.endpoints);
@@ -129,12 +127,15 @@ static uint32_t add_rule(struct net_switch *s, const uint32_t links[ENDPOINTS_MA
 
 uint32_t switch_rule_add(struct net_switch *s, const uint32_t links[ENDPOINTS_MAX],
                          const struct link_condition *condition, const char *filter, struct error *e) {
-    return add_rule(s, links, (struct rule){.condition = *condition}, filter, e);
+    struct rule added = {.condition = *condition};
+    memcpy(added.links, links, ENDPOINTS_MAX * sizeof *links);
+    return add_rule(s, added, filter, e);
 }
 
 uint32_t switch_rule_add_fault(struct net_switch *s, const struct fault_spec *spec, struct error *e) {
     struct rule added = {.condition = spec->link, .from_opener = spec->from_opener};
-    return add_rule(s, spec->links, added, spec->filter, e);
+    memcpy(added.links, spec->links, sizeof added.links);
+    return add_rule(s, added, spec->filter, e);
 }
 
 struct fault_evidence switch_rule_remove(struct net_switch *s, uint32_t rule) {

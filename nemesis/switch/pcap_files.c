@@ -11,7 +11,7 @@
 
 int capture_open(struct net_switch *s, struct error *e) {
     const struct switch_options *o = &s->options;
-    for (uint32_t i = 0; o->pcap_folder && i < o->endpoints - o->has_observer; i++) {
+    for (uint32_t i = 0; o->pcap_folder && i < o->endpoints - o->has_observer - o->has_kubelet; i++) {
         struct port *p = &s->ports[i];
         if (is_remote(s, i)) continue;
         p->capture_buffer = xmalloc(CAPTURE_BUFFER_BYTES);

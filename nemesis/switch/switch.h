@@ -20,7 +20,7 @@
 #include "nemesis/streams/streams.h"
 #include "nemesis/twins.h"
 
-#define SWITCH_PORTS_MAX (ENDPOINTS_MAX + 1) /* one more for the observer */
+#define SWITCH_PORTS_MAX LINK_ENDS_MAX
 
 struct net_switch;
 
@@ -33,6 +33,7 @@ struct switch_options {
     uint32_t nodes;     /* how many endpoints are nodes; the rest are clients. 0: all but the last */
     uint32_t remote;    /* a mask of the endpoints on other machines; they have no interface and no capture here */
     bool has_observer;  /* the last endpoint is no client, and has no capture of its own */
+    bool has_kubelet;   /* the same for the endpoint before the observer */
     struct switch_port ports[SWITCH_PORTS_MAX];
     const struct host_names *names; /* borrowed; if they have routes, the switch translates their addresses */
 

@@ -64,8 +64,8 @@ function containers.read(workload)
     if state == "unknown" then values.refuse(workload.own, "without", "the pod has no container %s", name) end
   end
   if #workload.sidecars > SIDECARS_MAX then
-    values.refuse(workload.pod, "containers", "harrow runs at most %d containers of a pod at once; %s", SIDECARS_MAX + 1,
-      how_to_leave_out(workload, workload.sidecars[#workload.sidecars]))
+    values.refuse(workload.pod, "containers", "harrow runs at most %d containers of a pod at once; %s",
+      SIDECARS_MAX + 1, how_to_leave_out(workload, workload.sidecars[#workload.sidecars]))
   end
 end
 

@@ -45,7 +45,8 @@ end
 
 -- In Kubernetes, a server often announces a host name or the address of a Service. Its run id then identifies it.
 local function is_named_by(primary, cluster, node)
-  if not primary.ip or common.id_at(cluster.nodes, primary.ip) then return (primary.ip or node.address) == node.address end
+  if not primary.ip then return true end
+  if common.id_at(cluster.nodes, primary.ip) then return primary.ip == node.address end
   return primary.runid == (ask(node, port, "INFO", "server") or ""):match("run_id:(%x+)")
 end
 

@@ -630,6 +630,21 @@ static void removed_files_stay_in_memory_only_for_a_power_loss(void **state) {
     }
 }
 
+static void an_absolute_pattern_matches_level_by_level(void **state) {
+    static const struct {
+        const char *pattern, *path;
+        bool matches;
+    } cases[] = {{"/d/*", "d/a", true},        {"/d/*", "d/a/b", false},
+                 {"/d", "d/a", false},         {"/d/a/*", "d/a", false},
+                 {"/d/**", "d/a/b", true},     {"/d/**", "data/a", false},
+                 {"/d/**/*", "d/.a", true},    {"/**/a/b", "a/a/x/a/b", true},
+                 {"/**/a/b", "a/b/c", false},  {"/**/a/**/?.wal", "x/a/y/z/1.wal", true},
+                 {"/*.wal", "d/1.wal", false}, {"*.wal", "d/1.wal", true}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        if (disk_file_matches(cases[i].pattern, cases[i].path) != cases[i].matches)
+            fail_msg("%s and %s", cases[i].pattern, cases[i].path);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_power_loss_loses_unsynced_data),
@@ -658,6 +673,7 @@ int main(void) {
         cmocka_unit_test(failed_reads_say_so_and_harm_nothing),
         cmocka_unit_test(read_rot_flips_one_bit_and_leaves_the_disk_intact),
         cmocka_unit_test(two_conditions_add_up),
+        cmocka_unit_test(an_absolute_pattern_matches_level_by_level),
         cmocka_unit_test(reads_past_the_end_fail),
         cmocka_unit_test(a_cleared_disk_repeats_what_a_new_one_did),
     };

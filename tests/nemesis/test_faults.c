@@ -33,7 +33,7 @@ static void mistakes_are_found_while_the_scenario_loads(void **state) {
          "test.lua:2: a list of nodes contains numbers only; write 'leader' without braces"},
         {"\nlocal d = disk.power_loss { keep = 0 }", "test.lua:2: the first argument must select nodes, ..."},
         {"\nlocal d = disk.full('leader', 1000)",
-         "test.lua:2: disk.full: options need names, as in { bytes = 1 }; there are: bytes"},
+         "test.lua:2: disk.full: options need names, as in { bytes = 1 }; there are: bytes, file"},
         {"\nlocal n = network.loss(0.2)",
          "test.lua:2: network.loss: options need names, as in { p = 0.2 }; there are: ..."},
         {"\nlocal n = network.loss { p = '20%' }", "test.lua:2: network.loss: p: expected a number, not a string"},

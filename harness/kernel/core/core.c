@@ -52,7 +52,7 @@ struct node_label host_name(const struct kernel *k, uint8_t host) {
 }
 
 uint8_t real_host(const struct kernel *k, uint8_t host) {
-    return host == KERNEL_OBSERVER ? (uint8_t)(k->options.hosts - k->options.callers) : host;
+    return host == KERNEL_OBSERVER || host == KERNEL_KUBELET ? (uint8_t)(k->options.hosts - k->options.callers) : host;
 }
 
 void random_fill(struct kernel *k, uint8_t host, void *to, size_t size) {

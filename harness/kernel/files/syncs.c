@@ -24,7 +24,7 @@ static struct filesystem *disk_of(const struct thread *t) {
 /* Makes the thread wait for t->sync.covered. The call then returns `result`, unless the sync fails. */
 static void wait_for_disk(struct thread *t, int64_t result) {
     struct kernel *k = t->k;
-    uint64_t duration_ns = k->events->on_sync(k->events->ctx, t->program->host);
+    uint64_t duration_ns = k->events->on_sync(k->events->ctx, t->program->host, t->sync.covered.duration_ns);
     bool hangs = duration_ns >= DISK_HANG_NS;
     if (hangs)
         trace(k, "a sync of %s hangs", host_name(k, t->program->host).text);
@@ -44,6 +44,13 @@ void kernel_end_hanging_syncs(struct kernel *k, uint8_t host) {
 }
 
 void sync_finish(struct thread *t) {
+    if (t->sync.covered.duration_ns >= DISK_HANG_NS && filesystem_sync_hangs(disk_of(t), &t->sync.covered)) {
+        t->deadline = (struct deadline){0}; /* the fault that has changed is not that of its file */
+        t->key = true;
+        thread_wait(t, WAIT_DISK);
+        return;
+    }
+
     int error = disk_of(t) ? filesystem_end_sync(disk_of(t), &t->sync.covered) : 0;
     if (error) trace(t->k, "a sync of %s fails", host_name(t->k, t->program->host).text);
     t->sync.running = false;

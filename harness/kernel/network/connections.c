@@ -277,7 +277,7 @@ static int begin_attempt(struct thread *t, struct socket *s, int copy) {
     if (!error) error = s->state == SOCKET_IDLE ? address_route(s, &to) : EISCONN;
     if (!error && !find_port(s)) error = EADDRNOTAVAIL;
     if (error) return error;
-    port_set_owner(s->k, s->host, IPPROTO_TCP, s->local.port, t->program->is_observer);
+    port_set_owner(s->k, s->host, IPPROTO_TCP, s->local.port, t->program->is_observer ? KERNEL_OBSERVER : s->host);
     s->connect_unreported = true;
     start_connecting(s, copy);
     return 0;
@@ -365,7 +365,7 @@ int kernel_connect(struct kernel *k, uint8_t from, uint32_t address, uint16_t po
     s->is_callers = true;
     socket_attach(s, pair[0], pair[1]);
     find_port(s);
-    port_set_owner(k, s->host, IPPROTO_TCP, s->local.port, from == KERNEL_OBSERVER);
+    port_set_owner(k, s->host, IPPROTO_TCP, s->local.port, from);
     start_connecting(s, pair[0]);
     *connection = s->id;
     return pair[0];

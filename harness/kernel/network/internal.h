@@ -135,7 +135,7 @@ struct net {
     uint32_t addresses[KERNEL_HOSTS_MAX];      /* at the start, in network byte order */
     size_t first_new_socket[KERNEL_HOSTS_MAX]; /* no TCP socket of the host with a lower id is still unused */
     uint32_t ports_used[KERNEL_HOSTS_MAX];
-    struct map64 observer_ports; /* by protocol and port: whether the observer was the last to take it */
+    struct map64 port_owners; /* by protocol and port of the caller's first host: who was the last to take it */
     bool without_power[KERNEL_HOSTS_MAX];
 };
 
@@ -157,8 +157,8 @@ int address_route(struct socket *s, const struct raw_address *to);              
 void address_choose_node(struct socket *s); /* if its remote address is a route's, replaces that by a node's */
 bool is_port_forbidden(struct thread *t, const struct raw_address *a);
 uint16_t ephemeral_port(struct kernel *k, uint8_t host);
-void port_set_owner(struct kernel *k, uint8_t host, int protocol, uint16_t port, bool is_observer);
-/* Returns the end of the link that a port uses: its host, or KERNEL_OBSERVER. */
+void port_set_owner(struct kernel *k, uint8_t host, int protocol, uint16_t port, uint8_t owner); /* see link_end */
+/* Returns the end of the link that a port uses: its host, KERNEL_OBSERVER or KERNEL_KUBELET. */
 uint8_t link_end(const struct kernel *k, uint8_t host, int protocol, uint16_t port);
 enum packet_event { PACKET_SENT, PACKET_LOST, PACKET_ARRIVES };
 void observe_packet(struct kernel *k, const struct packet *p, enum packet_event event);

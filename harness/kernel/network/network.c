@@ -55,7 +55,7 @@ void net_free(struct net *net) {
     map64_free(&net->ids);
     map64_free(&net->connections);
     map64_free(&net->twin_connections);
-    map64_free(&net->observer_ports);
+    map64_free(&net->port_owners);
     map64_free(&net->valid_options);
     free(net->awaiting);
     free(net->looped);
@@ -308,15 +308,15 @@ int address_route(struct socket *s, const struct raw_address *given) {
     return error;
 }
 
-void port_set_owner(struct kernel *k, uint8_t host, int protocol, uint16_t port, bool is_observer) {
+void port_set_owner(struct kernel *k, uint8_t host, int protocol, uint16_t port, uint8_t owner) {
     if (host == real_host(k, KERNEL_OBSERVER))
-        *map64_put(&k->net->observer_ports, (uint64_t)protocol << 16 | port, NULL) = is_observer;
+        *map64_put(&k->net->port_owners, (uint64_t)protocol << 16 | port, NULL) = owner;
 }
 
 uint8_t link_end(const struct kernel *k, uint8_t host, int protocol, uint16_t port) {
     if (host != real_host(k, KERNEL_OBSERVER)) return host;
-    const uint64_t *is_observer = map64_get(&k->net->observer_ports, (uint64_t)protocol << 16 | port);
-    return is_observer && *is_observer ? KERNEL_OBSERVER : host;
+    const uint64_t *owner = map64_get(&k->net->port_owners, (uint64_t)protocol << 16 | port);
+    return owner ? (uint8_t)*owner : host;
 }
 
 struct passage {

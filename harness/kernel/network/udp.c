@@ -96,7 +96,8 @@ static int bind_socket(struct thread *t, int copy, struct raw_address a) {
     int error = address_bind(t->k, t->program->host, copy, a);
     if (error) return error;
     setsockopt(copy, SOL_SOCKET, SO_ATTACH_REUSEPORT_CBPF, &(struct sock_fprog){1, &first}, sizeof(struct sock_fprog));
-    port_set_owner(t->k, t->program->host, IPPROTO_UDP, address_of_socket(copy).port, t->program->is_observer);
+    port_set_owner(t->k, t->program->host, IPPROTO_UDP, address_of_socket(copy).port,
+                   t->program->is_observer ? KERNEL_OBSERVER : t->program->host);
     return 0;
 }
 

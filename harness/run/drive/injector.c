@@ -330,11 +330,10 @@ static void arm_deliveries(struct injector *in, const struct fault_spec *spec, u
         a.drift_ppm = (uint32_t)abs(spec->clock.drift_ppm);
         break;
     case FAULT_DISK:
+        a.amount_ns = d->sync_stall_ns + d->io_delay_ns + d->read_delay_ns + d->write_delay_ns;
         a.on_use = kind_if(d->write_error_ppm || d->sync_error_ppm || d->capacity_bytes, DELIVERY_WRITE_ERROR) |
                    kind_if(d->read_error_ppm, DELIVERY_READ_ERROR) | kind_if(d->read_rot_ppm, DELIVERY_BAD_DATA) |
-                   kind_if(d->sync_lie_ppm, DELIVERY_FALSE_SYNC) |
-                   kind_if(d->sync_stall_ns || d->io_delay_ns, DELIVERY_STALL);
-        a.amount_ns = d->sync_stall_ns + d->io_delay_ns;
+                   kind_if(d->sync_lie_ppm, DELIVERY_FALSE_SYNC) | kind_if(a.amount_ns, DELIVERY_STALL);
         break;
     default:
         if (!spec->corrupt_regardless) return;

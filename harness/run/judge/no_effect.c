@@ -124,6 +124,10 @@ void explain_no_effect(const struct facts *f, uint32_t fault, struct buffer *out
                       a->for_miss);
     else if (ends)
         explain_idle_links(f, fault, ends, out);
+    else if (scope->kind == FAULT_DISK && scope->filters)
+        buffer_printf(out,
+                      "%s used no file on the disk that matches its pattern; check the pattern, or let it last longer",
+                      names.text);
     else if (a->idle)
         buffer_printf(out, "%s %s; %s", names.text, a->idle, a->for_idle);
 }

@@ -48,6 +48,8 @@ local lost_replies = "network.lose_replies { " .. inward .. " }"
 --|   are reset.
 --| - `midway`: the partner's replies are lost in the same way, and then the node is killed. This applies only if the
 --|   service supports `restarts`.
+--| - `probes`: all that it sends is delayed or lost, including its answers to probes and to a suite. This applies only
+--|   to pods whose service supports `restarts`, and only if no service has `faults = false`.
 --| - `loss`: its links to the partner lose packets.
 --| - `wire`: its links to the partner get connection resets or low bandwidth.
 --| - `http`: half of its HTTP requests to the partner get an error, a reset or a delay, mostly after they took effect.
@@ -78,8 +80,8 @@ local lost_replies = "network.lose_replies { " .. inward .. " }"
 --| of your own services has only one node, bugs are more likely in retries and restarts. harrow then attacks all
 --| services equally often, and keeps most faults short.
 --|
---| Generated faults spare one-shot jobs, a suite, and services with `faults = false`, and also the links of these. Nor
---| do they aim at a service that has exited with status 0 as a finished job.
+--| Generated faults spare one-shot jobs, a suite, and services with `faults = false`, and except for `probes` also
+--| their links. Nor do they aim at a service that has exited with status 0 as a finished job.
 --|
 --| If the only load is a [suite](applications.md#test-commands), its executions take much of the CPU time. A run then
 --| has at most three faults, and the suite runs once for each, or twice if it passes within the fault. A fault begins
@@ -123,6 +125,10 @@ local rows = {
   -- A request takes effect, but its sender crashes before it can take the next step.
   { name = "midway", weight = 3, uses = "cut kill", of_service = "linked restarts", forms = {
     code('staggered({ 0.2, 1 }, %s, process.kill("there"))', lost_replies) } },
+  -- A liveness probe takes a slow network for a dead server, and the restart does the harm.
+  { name = "probes", weight = 4, of_service = "probed restarts", outlasts = true, forms = {
+    'network.delay { from = "there", clients = true, probes = true, by = { 1, 6 }, jitter = 0 }',
+    'network.loss { from = "there", clients = true, probes = true, p = 1 }' } },
   { name = "loss", weight = 2, of_service = "linked", forms = {
     code("network.loss { %s, p = %s }", both_ways, either(0.1, 0.3, 0.5)) } },
   { name = "wire", weight = 2, of_service = "linked", forms = {
@@ -189,13 +195,15 @@ local function is_called(service, exposed)
     or #where(callers, function(other) return core.contains(other.after, service.name) end) > 0
 end
 
--- A suite that runs as a service takes the place of the clients, and a hunt spares its links.
+-- A suite that runs as a service takes the place of the clients, and the fault `clients` spares its links.
 local function traits_of(d, service, exposed)
   local has_suite = #where(d.stated.services, function(other) return other.suite end) > 0
+  local spared = where(d.stated.services, function(other) return other.spared and not (other.once or other.suite) end)
   return setmetatable({
     own = not service.shipped,
     replaced = service.pod and not service.is_bare,
     sidecars = #service.containers > 1,
+    probed = service.pod and #spared == 0,
     known_bugs = not (d.avoid and service.shipped),
     linked = #exposed > 1 or #service.nodes > 1,
     serves = service.serves and not has_suite,
@@ -288,7 +296,9 @@ local function choose_lease(d, time, can_outlast)
   local guess = can_outlast and #fitting > 0 and in_turn(fitting) or 0
   local lease = param("outlast", d.defaults.outlast or guess)
   if lease < 0 or lease > 1800 then error("outlast: expected the seconds of a lease, from 0 to 1800", 0) end
-  if lease > 0 and not can_outlast then error("outlast needs one of the faults pause, cut, delay and stale", 0) end
+  if lease > 0 and not can_outlast then
+    error("outlast needs one of the faults pause, cut, delay, stale and probes", 0)
+  end
   if lease > 0 and time and time < CALM + REST + lease + TAKEOVER then
     error(("outlast=%g needs a time of at least %g seconds"):format(lease, CALM + REST + lease + TAKEOVER), 0)
   end

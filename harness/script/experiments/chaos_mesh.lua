@@ -2,6 +2,7 @@
 -- its nodes already, and returns the fault. The meanings and defaults are those of the API v1alpha1.
 local core = ...
 local containers = core.import("harness/script/experiments/containers.lua")
+local io_chaos = core.import("harness/script/experiments/io_chaos.lua")
 local kills = core.import("harness/script/experiments/kills.lua")
 local omissions = core.import("harness/script/experiments/omissions.lua")
 local selectors = core.import("harness/script/experiments/selectors.lua")
@@ -9,7 +10,6 @@ local source = core.import("harness/script/experiments/source.lua")
 local units = core.import("harness/script/experiments/units.lua")
 local call, nodes, peers = source.call, source.nodes, source.peers
 
-local EIO, ENOSPC = 5, 28
 local OFFSET_MAX = 31 * 365 * 86400 -- seconds that a clock can be wrong
 local ANY_PHASE = "harrow selects nodes whether they are running or not"
 
@@ -92,7 +92,8 @@ local function pod_failure(spec)
   return kills.fail_pod()
 end
 
--- Returns LinkOptions. Without a target, the fault hits all traffic of the pods, and so that with the clients, too.
+-- Returns LinkOptions. Without a target, the fault hits all traffic of the pods, and so that with the clients and the
+-- kubelet, too (pkg/chaosdaemon/tc_server.go, and SetDrop in controllers/chaosimpl/networkchaos/partition/impl.go).
 local function links_of(spec, step)
   local target, hosts, direction = spec:get("target"), spec:get("externalTargets"), spec:get("direction")
   spec:note_keys("device targetDevice", "a node has only one network interface")
@@ -102,8 +103,9 @@ local function links_of(spec, step)
   elseif target.given then
     step.peers = sample_of(target)
   else
-    return direction:choice({ to = { from = nodes, clients = true }, from = { to = nodes, clients = true },
-      both = { nodes = nodes, clients = true } }, "to")
+    local links = direction:choice({ to = { from = nodes }, from = { to = nodes }, both = { nodes = nodes } }, "to")
+    links.clients, links.probes = true, source.has_pods()
+    return links
   end
   return direction:choice({ to = { from = nodes, to = peers }, from = { from = peers, to = nodes },
     both = { between = { nodes, peers } } }, "to")
@@ -180,6 +182,7 @@ local function dns_random(spec)
   return call("dns.wrong", { nodes = nodes, names = dns_names(spec) })
 end
 
+-- The proxy takes all that passes the pod's interface for its port (src/proxy/net/iptables.rs of chaos-tproxy).
 local function http(spec)
   local replace, faults = spec:get("replace"), {}
   spec:refuse_keys("patch", "harrow can change only the status of a response")
@@ -187,7 +190,8 @@ local function http(spec)
   spec:refuse_keys("code request_headers response_headers", "harrow selects requests only by port, method and path")
   spec:refuse_keys("tls", "harrow reads only plain HTTP/1.1")
   local path, method = spec:get("path"):text("*"), spec:get("method")
-  local requests = { nodes = nodes, clients = true, port = spec:get("port"):integer(1, 65535),
+  local requests = { nodes = nodes, clients = true, probes = source.has_pods(),
+    port = spec:get("port"):integer(1, 65535),
     method = method.given and method:text() or nil,
     path = path ~= "*" and path:gsub("[[\\]", "\\%0") or nil, -- only * and ? are special in Chaos Mesh
     after = spec:get("target"):choice { Request = false, Response = true } }
@@ -207,65 +211,6 @@ local function http(spec)
     faults[#faults + 1] = source.network("http_error", requests, { status = code:integer(200, 599) })
   end
   return source.all_of(faults) or spec:refuse("expected abort, delay or replace.code")
-end
-
-local OTHER_IO_METHODS = core.words("lookup forget getattr setattr readlink mknod mkdir unlink rmdir symlink rename "
-  .. "link open flush release opendir readdir releasedir fsyncdir statfs setxattr getxattr listxattr removexattr "
-  .. "access create getlk setlk bmap")
-
--- Returns the probability for each of read, write and fsync that `methods` lists, or nil for all; and the probability.
-local function io_methods(spec)
-  local list, methods, p = spec:get("methods"), {}, spec:get("percent"):integer(1, 100, 100) / 100
-  spec:note_keys("volumePath path", "the fault hits all files on the node's disk")
-  for _, method in list:each("list") do
-    local name = method:text():lower()
-    if core.contains({ "read", "write", "fsync" }, name) then
-      methods[name] = p
-    elseif core.contains(OTHER_IO_METHODS, name) then
-      method:note("harrow leaves this out, because it can disturb only read, write and fsync")
-    else
-      method:problem("Chaos Mesh has no method '%s'", method:text())
-    end
-  end
-  if list[1] and not next(methods) then list:refuse("harrow can disturb only read, write and fsync") end
-  return next(methods) and methods, p
-end
-
-local function io_latency(spec)
-  local methods, p = io_methods(spec)
-  local by = units.duration(spec:get("delay"):required(), units.DELAY_MAX) * p
-  if p < 1 then spec:get("percent"):note("each call gets the mean delay, %g s", by) end
-  if methods and not (methods.read or methods.write) then return call("disk.stall", nodes, { by = by }) end
-  spec:get("action"):note("harrow delays reads and writes in real time, and syncs in simulated time")
-  return call("disk.slow", nodes, { by = by })
-end
-
--- Many systems read only when they start. Errors of reads would then have no effect, and make the verdict unknown.
-local function io_fault(spec)
-  local methods, p = io_methods(spec)
-  local errno, faults = spec:get("errno"):integer(1, 4095), {}
-  if errno == ENOSPC and p == 1 and (not methods or methods.write) then
-    spec:get("errno"):note("only the writes that need more space fail")
-    return call("disk.full", nodes)
-  end
-
-  if errno ~= EIO then spec:get("errno"):note("the calls fail with EIO instead") end
-  if not methods then spec:get("action"):note("only writes and syncs fail; for reads, list `methods`") end
-  methods = methods or { write = p, fsync = p }
-  if methods.write or methods.fsync then
-    faults[1] = call("disk.error", nodes, { write = methods.write, sync = methods.fsync or 0 })
-  end
-  if methods.read then faults[#faults + 1] = call("disk.read_error", nodes, { read = p }) end
-  return source.all_of(faults)
-end
-
-local function io_mistake(spec)
-  local methods, p = io_methods(spec)
-  if not methods or methods.write or methods.fsync then
-    spec:get("methods"):refuse("harrow can corrupt only reads; write `methods: [READ]`")
-  end
-  spec:note_keys("mistake", "harrow flips one bit of the data instead")
-  return call("disk.rot", nodes, { read = p })
 end
 
 local function time(spec)
@@ -299,7 +244,7 @@ local kinds = {
     delay = netem, loss = netem, duplicate = netem, corrupt = netem } },
   DNSChaos = { key = "dnsChaos", actions = { error = dns_error, random = dns_random } },
   HTTPChaos = { key = "httpChaos", action = http },
-  IOChaos = { key = "ioChaos", actions = { latency = io_latency, fault = io_fault, mistake = io_mistake } },
+  IOChaos = { key = "ioChaos", actions = io_chaos },
   TimeChaos = { key = "timeChaos", of_containers = true, action = time },
   StressChaos = { key = "stressChaos", of_containers = true, action = stress },
 }

@@ -63,7 +63,7 @@ end
 function containers.require_all(field, step)
   local programs = containers.programs(field, step)
   if not programs then return end
-  field:refuse("this fault would hit only %s, but harrow can aim it only at all containers of a pod; name them all here",
+  field:refuse("this fault would hit only %s, but harrow can aim it only at a whole pod; name all its containers",
     table.concat(programs, ", "))
 end
 

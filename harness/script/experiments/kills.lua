@@ -11,12 +11,6 @@ local POD_GRACE = 30 -- seconds; the default of Kubernetes
 local FORCED, SIGNAL_GRACE = 0.001, 3 -- seconds: the `grace` of a forced deletion, and how long a pod may outlast one
 local KEPT = "with its disk and, as behind a Service, its address; process.move gives it a new one"
 
-local function has_pods()
-  for _, service in ipairs(core.services() or {}) do
-    if service.pod then return true end
-  end
-end
-
 -- Returns the grace period of the step's node, and the longest of any node.
 local function own_grace()
   local by_node, shortest, longest = {}, math.huge, 0
@@ -53,7 +47,7 @@ end
 function kills.delete_pod(field, step, grace)
   local longest = grace
   if not grace then grace, longest = own_grace() end
-  if not has_pods() then return stop_node(field, step, grace, longest) end
+  if not source.has_pods() then return stop_node(field, step, grace, longest) end
 
   step.lasts, step.after_exit, step.lingers = 0, RESTART, math.max(longest, SIGNAL_GRACE) + RESTART
   return call(grace == 0 and FORCED or grace, { delete = true })
@@ -62,7 +56,7 @@ end
 -- The kubelet restarts the containers, after their back-off. `names` is the field that lists them.
 function kills.kill_container(names, field, step, grace)
   local programs = containers.programs(names, step)
-  if not has_pods() then return stop_node(field, step, grace, grace) end
+  if not source.has_pods() then return stop_node(field, step, grace, grace) end
 
   local faults = {}
   for i, program in ipairs(programs or { false }) do faults[i] = call(grace, { program = program or nil }) end
@@ -70,10 +64,10 @@ function kills.kill_container(names, field, step, grace)
   return source.all_of(faults)
 end
 
--- Chaos Mesh changes the images (controllers/chaosimpl/podchaos/podfailure/impl.go), so the kubelet stops the containers
--- as usual.
+-- Chaos Mesh changes the images (controllers/chaosimpl/podchaos/podfailure/impl.go), so the kubelet stops the
+-- containers as usual.
 function kills.fail_pod()
-  if not has_pods() then return call(0, {}) end
+  if not source.has_pods() then return call(0, {}) end
   return source.call("process.terminate", source.nodes, { idle = true })
 end
 

@@ -85,7 +85,9 @@ end
 local function egress(env, step)
   local hosts, addresses, filter = env:get("DESTINATION_HOSTS"), env:get("DESTINATION_IPS"), port_filter(env)
   env:note_keys("CORRELATION", "harrow treats each packet independently")
-  if not (hosts.given or addresses.given) then return { from = nodes, clients = true, filter = filter } end
+  if not (hosts.given or addresses.given) then -- netem is then the pod's root queue (network-chaos/helper/netem.go)
+    return { from = nodes, clients = true, probes = source.has_pods(), filter = filter }
+  end
 
   local field, names = hosts.given and hosts or addresses, list_of(hosts)
   for _, address in ipairs(list_of(addresses)) do names[#names + 1] = address end
@@ -118,6 +120,7 @@ local function network_partition(env, step, name)
   name:note("harrow also cuts connections that were open before, as only some network plugins do, and spares DNS")
   step.on = { who = step.on.who }
   local out = egress(env, step)
+  out.probes = nil -- no policy separates a pod from its own machine
   local links = env:get("POLICY_TYPES"):choice({ egress = out, ingress = { from = out.to, to = nodes },
     all = step.peers and { between = { nodes, peers } } or { nodes = nodes } }, "all")
   return source.network("loss", links, { p = 1, clients = out.clients, filter = out.filter,
@@ -143,7 +146,7 @@ end
 
 -- Litmus's proxy acts on the response, so the request takes effect.
 local function http(fault, env, options)
-  return source.network(fault, { to = nodes, clients = true, after = true,
+  return source.network(fault, { to = nodes, clients = true, probes = source.has_pods(), after = true,
     port = env:get("TARGET_SERVICE_PORT"):integer(1, 65535, 80), p = env:get("TOXICITY"):integer(1, 100, 100) / 100 },
     options)
 end

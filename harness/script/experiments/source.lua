@@ -24,6 +24,14 @@ function source.network(name, links, options)
   return source.call("network." .. name, options)
 end
 
+-- Returns true if the target has pods, and otherwise nil.
+function source.has_pods()
+  for _, service in ipairs(core.services() or {}) do
+    if service.pod then return true end
+  end
+  return nil
+end
+
 function source.all_of(faults) return faults[2] and source.call("all_of", table.unpack(faults)) or faults[1] end
 
 -- netem's jitter lets packets overtake each other. Those of network.delay wait for each other, which raises the mean.

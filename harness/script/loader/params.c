@@ -126,6 +126,8 @@ static int given_text(lua_State *L) {
  *| - `"cluster"`: it uses the [cluster settings](scenarios.md#cluster-settings).
  *| - `"preempt"`: harrow can preempt its threads.
  *| - `"stream_faults"`: [faults of HTTP and TCP streams](faults.md#http-and-tcp-streams) work.
+ *| - `"file_faults"`: disk faults can [name files](faults.md#faults-of-some-files).
+ *| - `"call_delays"`: `disk.slow` can delay only reads, or only writes.
  *| - `"dns_faults"`: it declares `uses_names`, and harrow can disturb its lookups.
  *| - `"new_address"`: `process.move` works on some of its nodes.
  *| - `"twins"`: `process.twin` works, whether or not the target tolerates it.

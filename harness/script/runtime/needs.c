@@ -70,6 +70,7 @@ static int core_declare(lua_State *L) {
         if (!is_set || lua_type(L, -2) != LUA_TSTRING) continue;
         const char *name = lua_tostring(L, -2);
         d.needs |= needs_of_field(name);
+        if (kind == FAULT_DISK && strcmp(name, "file") == 0) d.needs |= FAULT_DISK_FILES;
         d.has_timeline |= strcmp(name, "at") == 0;
         d.only_reacts |= strcmp(name, "reacts") == 0;
     }

@@ -57,6 +57,9 @@ static void keep_tcp_checksums(struct cluster *c, struct fault_spec *spec) {
 
 static int begin_or_end_link_fault(void *cluster, struct active_fault *f, bool begins, struct error *e) {
     struct cluster *c = cluster;
+    EACH_PLACE(node, f->spec.probe_requests | f->spec.probe_replies)
+        if (begins && !pod_options_of(c, (uint8_t)node))
+            return error_set(e, "%s is not a pod, so it has no probes", node_name(node).text);
     if (c->driver->link) return c->driver->link(c, f, begins, e);
     c->has_corrupted |= f->spec.link.corrupt_ppm || f->spec.link.damage_ppm;
     if (begins) keep_tcp_checksums(c, &f->spec);
@@ -152,6 +155,8 @@ static struct fault_evidence count_evidence(void *cluster, uint8_t node, const s
     struct host *h = c->host;
     node_note_disk(c, node, world_now_ns(&c->world));
     if (spec->kind == FAULT_TWIN) return twin_evidence(c, node, at_end);
+    if (fault_names_files(spec) && h->node[node].filesystem)
+        return filesystem_file_evidence(h->node[node].filesystem, spec->file);
     if (spec->kind == FAULT_UPKEEP) return c->driver->count_upkeep(c, spec->task, node, at_end);
     return spec->kind == FAULT_PAUSE ? (struct fault_evidence){0, at_end} : h->ops->count(h, node, spec, at_end);
 }

@@ -1,4 +1,4 @@
-/* Stops the containers of a pod as the kubelet does (killContainer in pkg/kubelet/kuberuntime/kuberuntime_container.go):
+/* Stops the containers of a pod as the kubelet does (pkg/kubelet/kuberuntime/kuberuntime_container.go):
  *
  * 1. All of them run their pre_stop at once, for at most the grace period.
  * 2. An init container that keeps running waits until the containers that came after it have ended, but not beyond the

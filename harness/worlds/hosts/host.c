@@ -42,6 +42,20 @@ void host_init(struct host *h, const struct host_ops *ops, const struct host_use
 }
 
 /* Unless the fault has affected packets, too, its evidence counts only requests or segments. */
+void host_set_file_faults(struct host *h, uint8_t node, struct disk_condition (*adapt)(struct disk_condition c)) {
+    const struct faults *all = h->user.faults;
+    struct file_fault *list = NULL;
+    size_t count = 0, capacity = 0;
+    for (uint32_t i = 0; all && i < all->slots; i++) {
+        const struct fault_spec *spec = &all->list[i].spec;
+        if (!all->list[i].id || !fault_names_files(spec) || !(spec->nodes >> node & 1)) continue;
+        ARRAY_ROOM(list, count, capacity);
+        list[count++] = (struct file_fault){spec->file, adapt ? adapt(spec->disk) : spec->disk};
+    }
+    filesystem_set_file_faults(h->node[node].filesystem, list, count);
+    free(list);
+}
+
 void host_end_stream_fault(struct host *h, struct active_fault *f, struct stream_outcome outcome) {
     if (!f->evidence.affected) f->evidence = outcome.evidence;
     if (outcome.warning) world_note_printf(h->user.world, NOTE_MISSED_STREAMS, "%s", outcome.warning);

@@ -75,6 +75,8 @@ struct host_container { /* the surroundings of a program; they never change, so 
 
 /* The endpoint from which the nodes are polled. No fault of the network can name it. */
 #define OBSERVER_ENDPOINT ENDPOINTS_MAX
+/* The endpoint of the probes and hooks of pods. Only `probe_requests` and `probe_replies` of a fault reach it. */
+#define KUBELET_ENDPOINT (ENDPOINTS_MAX + 1)
 
 struct host;
 struct host_ops {
@@ -230,6 +232,8 @@ void local_mark_late(struct host *h, uint64_t from_ns, uint64_t to_ns, uint64_t 
 /* Helpers that the local and the simulated host share. */
 void host_init(struct host *h, const struct host_ops *ops, const struct host_user *user);
 void host_end_stream_fault(struct host *h, struct active_fault *f, struct stream_outcome outcome);
+/* Gives the node's file system the active faults that name files, each as `adapt` returns it. That may be NULL. */
+void host_set_file_faults(struct host *h, uint8_t node, struct disk_condition (*adapt)(struct disk_condition c));
 int host_make_folder(const char *path, struct error *e);
 /* Creates the folder `data` if the target needs it, and mounts the node's disk if the layout has one. */
 int host_make_disk(struct host *h, uint8_t node, struct error *e);

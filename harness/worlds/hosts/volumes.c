@@ -217,8 +217,19 @@ static int find_handed_on(const struct host *h, const struct container_mount *m,
     return error_set(e, "%s has left no volume %s; give it that mount, and name it in `after`", m->from, m->source);
 }
 
-static int add_mount(struct host *h, uint8_t node, const struct host_program *p, struct container_mount m,
-                     struct arena *memory, struct confinement_view *view, struct error *e) {
+/* Lets faults name the files of a mount, by its path as it was given and by the one without symbolic links. */
+static void name_for_faults(const struct host *h, uint8_t node, const struct confinement_mount *m, const char *given) {
+    const char *folder = h->layout.nodes[node].folder;
+    size_t size = strlen(folder);
+    if (!h->node[node].filesystem || !m->source || strncmp(m->source, folder, size) || m->source[size] != '/') return;
+    char *normal = path_normalize(given);
+    filesystem_add_view(h->node[node].filesystem, m->source + size + 1, m->target);
+    filesystem_add_view(h->node[node].filesystem, m->source + size + 1, normal);
+    free(normal);
+}
+
+static int place_mount(struct host *h, uint8_t node, const struct host_program *p, struct container_mount m,
+                       struct arena *memory, struct confinement_view *view, struct error *e) {
     char *content = NULL;
     bool is_in_image;
     m.target = resolve_target(p->image, m.target, memory, &is_in_image);
@@ -243,6 +254,14 @@ static int add_mount(struct host *h, uint8_t node, const struct host_program *p,
     if (out->source) return 0;
     out->source = content;
     return m.type == MOUNT_BIND && m.read_only ? 0 : place_on_disk(h, node, &m, content, memory, &out->source, e);
+}
+
+static int add_mount(struct host *h, uint8_t node, const struct host_program *p, struct container_mount m,
+                     struct arena *memory, struct confinement_view *view, struct error *e) {
+    size_t index = view->mounts_count;
+    if (place_mount(h, node, p, m, memory, view, e)) return -1;
+    if (index < view->mounts_count) name_for_faults(h, node, &view->mounts[index], m.target);
+    return 0;
 }
 
 static int order_mounts(const void *a, const void *b) {

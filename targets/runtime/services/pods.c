@@ -38,7 +38,7 @@ static const struct schema_field http_fields[] = {
  *| @option tcp integer -- succeeds if this port accepts a connection
  *| @option sleep seconds -- only waits. A probe cannot have it
  *| @type Probe
- *| A startup, readiness or liveness probe of a pod. Network faults do not affect it, but pauses and slow disks do.
+ *| A startup, readiness or liveness probe of a pod. Of network faults, only those with the option `probes` affect it.
  *|
  *| The first startup or liveness probe comes after `delay` or `interval`, whichever is longer. The first readiness
  *| probe comes after `delay`, but not in the first second unless `interval` is shorter.
@@ -135,8 +135,8 @@ static const struct schema_field sidecar_item = {.type = SCHEMA_TABLE, .fields =
 
 /*| @type Pod
  *| How the nodes of a service behave [as pods](kubernetes.md#pods). The probes are those of the first container.
- *| @option owner "stateful-set"|"replica-set"|"daemon-set"|"job"|"none" = "stateful-set" -- the controller that replaces
- *|   a pod
+ *| @option owner "stateful-set"|"replica-set"|"daemon-set"|"job"|"none" = "stateful-set" -- the controller that
+ *|   replaces a pod
  *| @option ordered boolean = false -- a pod is created only while all pods before it are ready, as in a StatefulSet
  *| @option retries integer = 6 -- how often a job may fail. Unless it has a `restart` policy, each try is a new pod
  *| @option name string -- the name of the first container, for faults with `program`

@@ -189,7 +189,7 @@ static void on_probe_exit(void *ctx, uint8_t host, uint8_t number, int status) {
     t->ended = true;
 }
 
-static uint64_t on_sync(void *ctx, uint8_t host) {
+static uint64_t on_sync(void *ctx, uint8_t host, uint64_t stall_ns) {
     return NS_PER_MS;
 }
 

@@ -122,9 +122,13 @@ chaos_mesh() {
     network 'delay, delay: {latency: 1s, jiter: 1s}' && refused "spec.delay.jiter: .*did you mean 'jitter'"
     mesh IOChaos "$db, action: fault, errno: 5, percent: 50, methods: [READ]" && gives 'read_error.*read = 0.5'
     mesh IOChaos "$db, action: latency, delay: 1s, methods: [fsync]" && gives 'disk.stall.*by = 1 '
-    mesh IOChaos "$db, action: latency, delay: 1s, methods: [write, flush]"
-    gives 'disk.slow.*methods.1.: harrow leaves'
-    mesh IOChaos "$db, action: latency, delay: 1s, methods: [flush]" && refused 'only read, write and fsync'
+    mesh IOChaos "$db, action: latency, delay: 1s, methods: [write, fsync]" && gives 'slow.*by = 1 '
+    mesh IOChaos "$db, action: latency, delay: 1s, methods: [read]" && gives 'omitted = .*reads take no simulated time'
+    mesh IOChaos "$db, action: latency, delay: 1s, methods: [write, flush]" && gives 'omitted = .*only read, write'
+    mesh IOChaos "$db, action: fault, errno: 28, volumePath: /d, path: '/d/**/*'"
+    gives 'disk.full.nodes\).*all files'
+    mesh IOChaos "$db, action: fault, errno: 5, volumePath: /d, path: '/d/*.wal'" && gives 'file = "/\*\*/\*.wal"'
+    mesh IOChaos "$db, action: fault, errno: 5, volumePath: /d, path: '*.wal'" && refused 'begins with /d/'
     mesh PodChaos "$db, action: pod-kill, scheduler: {cron: '@every 20s'}" && gives 'every = 20.*as a Schedule'
     mesh IOChaos "$db, action: mistake, methods: [READ]" && gives disk.rot
     network 'delay, delay: {latancy: 1s}' && refused "is 'latancy' misspelt"

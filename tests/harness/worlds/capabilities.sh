@@ -34,6 +34,8 @@ example() { # NAME OF THE ROW
     'clock faults') once 'clock.skew(1)' ;;
     'power losses') once 'disk.power_loss(1)' ;;
     'full, slow or failing disks') once 'disk.slow("all")' ;;
+    'disk faults of some files') once 'disk.stall("all", { file = "*" })' ;;
+    'delays of reads or writes alone') once 'disk.slow("all", { write = 0.01 })' ;;
     'disk faults') once 'disk.stall("all")' ;;
     'preemption of threads') once 'process.preempt("all", { calls_only = true })' ;;
     'membership changes') echo 'time = 4, nemesis = operator.replace { after = 0.1 }' ;;

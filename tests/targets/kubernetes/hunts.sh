@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# Hunts find two classic mistakes in manifests, and accuse the corrected manifests of nothing. The application is a
+# Hunts find three classic mistakes in manifests, and accuse the corrected manifests of nothing. The application is a
 # ledger that replays its log at each start. Its test hook adds an entry, and looks for all that it has added.
 # Tier: nightly probe
 # Tier: nightly volume
+# Tier: nightly network
 # Tier: nightly corrected
 # shellcheck disable=SC2016
 # shellcheck source=tests/program.bash
@@ -83,6 +84,11 @@ volume)
     sed -i 's/persistentVolumeClaim: {[^}]*}/emptyDir: {}/' ledger.yaml
     hunt 1..20
     expect_said "a hunt finds data that is kept in an emptyDir" 1 '^why .*entries are lost'
+    ;;
+network)
+    sed -i 's|args: \[".*sleep 8; : >>|args: [": >|' ledger.yaml # each start empties the log
+    run hunt --target ledger.yaml -j 1 --no-report --no-shrink --seeds 1..20 --set faults=probes
+    expect_said "a hunt finds a restart that a bad network causes, and that loses data" 1 '^why .*entries are lost'
     ;;
 corrected)
     hunt "$(seed_range 20)"

@@ -24,7 +24,8 @@ workload() { # kind, name, fields of the pod, fields of its spec
     echo "--- { apiVersion: apps/v1, kind: $1, metadata: { name: $2 }, spec: { ${4:-} template: {
         metadata: { labels: { app: $2 } }, spec: { $3 } } } }"
 }
-service() { echo "--- { apiVersion: v1, kind: Service, metadata: { name: $1 }, spec: { selector: { app: web }, $2 } }"; }
+service() { echo "--- { apiVersion: v1, kind: Service, metadata: { name: $1 },
+    spec: { selector: { app: web }, $2 } }"; }
 chaos() { echo "{ apiVersion: chaos-mesh.org/v1alpha1, kind: ${2:-PodChaos}, metadata: { name: x },
     spec: { mode: all, selector: { labelSelectors: { app: web } }, $1 } }" >e.yaml; }
 
@@ -137,10 +138,12 @@ sidecars() {
     workload StatefulSet web "volumes: [{ name: v, emptyDir: {} }],
         initContainers: [{ name: first, image: app, args: ['echo SAW first'] },
           $(container proxy 'sleep 2; echo >/v/up' "$shared restartPolicy: Always,
-            startupProbe: { exec: { command: [cat, /v/up] }, periodSeconds: 1, timeoutSeconds: 9, failureThreshold: 99 },"),
+            startupProbe: { exec: { command: [cat, /v/up] }, periodSeconds: 1, timeoutSeconds: 9,
+              failureThreshold: 99 },"),
           { name: second, image: app, $shared args: ['cat /v/up && echo SAW second'] }],
         containers: [$(container web 'echo >/layer' "$shared lifecycle: { preStop: { sleep: { seconds: 1 } } },"),
-          $(container watch 'ls /layer; busybox rm -f /v/sick' "$shared livenessProbe: { periodSeconds: 1, timeoutSeconds: 9,
+          $(container watch 'ls /layer; busybox rm -f /v/sick' "$shared
+            livenessProbe: { periodSeconds: 1, timeoutSeconds: 9,
             exec: { command: [sh, -c, '[ ! -e /v/sick ] && [ ! -e /layer ]'] } },")]" >m.yaml
     start='first\|proxy on web-0\|second\|(web on web-0\|watch on web-0|watch on web-0\|web on web-0)\|'
     chaos 'action: pod-kill, gracePeriod: 20'

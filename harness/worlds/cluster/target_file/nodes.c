@@ -30,7 +30,7 @@ static void start_pod_action(struct cluster *c, uint8_t node, uint8_t program, e
     struct third_party_call call = {
         pod_action_names[action], "", .node = node, .timeout_ns = timeout_ns, .is_pod_action = true,
         .program = program};
-    c->host->ops->enter(c->host, OBSERVER_ENDPOINT);
+    c->host->ops->enter(c->host, KUBELET_ENDPOINT);
     third_party_submit(nodes_of(c)->pool, pod_action_slot(c, node, program, action), action, &call);
     c->host->ops->enter(c->host, (uint8_t)c->config.nodes);
 }

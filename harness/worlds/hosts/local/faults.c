@@ -40,10 +40,12 @@ static bool apply_to_program(struct local_node *n, struct local_program *p, enum
 bool local_apply_condition(struct host *h, uint8_t node, enum fault_kind kind, const struct node_condition *c) {
     struct local_node *n = &local_of(h)->node[node];
     bool observed = false;
-    if (kind == FAULT_DISK && h->node[node].filesystem)
+    if (kind == FAULT_DISK && h->node[node].filesystem) {
         filesystem_condition(h->node[node].filesystem, &c->disk);
-    else
-        for (struct local_program *p = NULL; (p = next_program(n, p));) observed |= apply_to_program(n, p, kind, c);
+        host_set_file_faults(h, node, NULL);
+        return false;
+    }
+    for (struct local_program *p = NULL; (p = next_program(n, p));) observed |= apply_to_program(n, p, kind, c);
     return observed;
 }
 
@@ -94,6 +96,7 @@ struct fault_evidence local_evidence(struct host *h, uint8_t node, const struct 
 
 /* The switch counts the fault's evidence itself, because it handles frames in its own thread. */
 int local_link_fault(struct host *h, struct active_fault *f, bool begins, struct error *e) {
+    if (begins) fault_add_probe_links(&f->spec, local_kubelet(local_of(h)));
     if (begins)
         f->rule = switch_rule_add_fault(h->net_switch, &f->spec, e);
     else

@@ -87,7 +87,10 @@ static void run_until(struct host *h, uint64_t until_ns, const bool *stop) {
 static void enter_endpoint(struct host *h, uint8_t endpoint) {
     struct local *l = local_of(h);
     struct error e;
-    if (endpoint == OBSERVER_ENDPOINT) endpoint = (uint8_t)(l->network.endpoints - 1);
+    if (endpoint == OBSERVER_ENDPOINT)
+        endpoint = (uint8_t)(l->network.endpoints - 1);
+    else if (endpoint == KUBELET_ENDPOINT)
+        endpoint = (uint8_t)local_kubelet(l);
     if (endpoint == l->entered || !h->net_switch) return;
     l->entered = endpoint;
     int failed = network_enter(l->network.endpoint[endpoint], &e);
@@ -345,10 +348,12 @@ static int make_event_loop(struct local *l, struct error *e) {
 }
 
 /* Creates the network and the switch, and leaves this thread in the clients' network namespace. Polls of
- * third-party nodes and scrapes of metrics come from an endpoint after those that faults can name. */
+ * third-party nodes and scrapes of metrics come from the last endpoint, and the probes of pods from the one
+ * before it. */
 static int make_network(struct local *l, struct error *e) {
     bool has_observer = l->host.user.target->third_party || l->config->metrics.count;
-    uint32_t endpoints = regions_endpoints(&l->config->regions, l->nodes) + has_observer;
+    bool has_kubelet = third_party_has_pods(l->host.user.target->file);
+    uint32_t endpoints = regions_endpoints(&l->config->regions, l->nodes) + has_kubelet + has_observer;
     struct network_options o = {.endpoints = endpoints,
                                 .remote = l->host.user.elsewhere & first_nodes(endpoints),
                                 .names = l->host.layout.names,
@@ -357,6 +362,7 @@ static int make_network(struct local *l, struct error *e) {
     char *log = xformat("%s/switch.jsonl", l->config->output.folder);
     struct switch_options so = {.nodes = l->nodes,
                                 .has_observer = has_observer,
+                                .has_kubelet = has_kubelet,
                                 .seed = l->config->seed,
                                 .start_ns = monotonic_ns(),
                                 .log_path = log,

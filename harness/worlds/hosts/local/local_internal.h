@@ -66,6 +66,10 @@ struct local {
     } recorded_window[RECORDED_WINDOWS_MAX]; /* the latest windows that were late, in a ring indexed by number */
 };
 
+static inline uint32_t local_kubelet(const struct local *l) { /* its endpoint, which exists only with pods */
+    return regions_endpoints(&l->config->regions, l->nodes);
+}
+
 static inline struct local *local_of(const struct host *h) {
     return (struct local *)(uintptr_t)h;
 }

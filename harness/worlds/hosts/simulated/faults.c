@@ -8,26 +8,44 @@
 #define READ_CACHE_NS (10 * NS_PER_MS)   /* how long the page cache keeps a read during a read fault */
 
 static_assert(OBSERVER_ENDPOINT == KERNEL_OBSERVER, "the kernel gets the observer's endpoint as a host");
+static_assert(KUBELET_ENDPOINT == KERNEL_KUBELET && KUBELET_ENDPOINT < LINK_ENDS_MAX, "and that of the kubelet");
 
 /* The observer is on the machine of the first clients. It shares each of their links until a fault reaches that, and
- * from then on has a copy that no fault changes. */
+ * from then on has a copy that no fault changes. The kubelet shares the observer's links in the same way, until a
+ * fault reaches its own. */
 static struct simulated_link *link_between(struct simulated *s, uint8_t from, uint8_t to) {
+    if (s->links[from][to].has_had_fault) return &s->links[from][to];
+    if (from == KUBELET_ENDPOINT) from = OBSERVER_ENDPOINT;
+    if (to == KUBELET_ENDPOINT) to = OBSERVER_ENDPOINT;
     struct simulated_link *shared =
         &s->links[from == OBSERVER_ENDPOINT ? s->nodes : from][to == OBSERVER_ENDPOINT ? s->nodes : to];
     return shared->has_had_fault ? &s->links[from][to] : shared;
 }
 
+static void refresh_link(struct simulated *s, uint8_t from, uint8_t to) {
+    struct simulated_link *l = &s->links[from][to];
+    l->condition = (struct link_condition){.jitter_ns = s->config->jitter_ns, .rate_bytes_per_s = s->config->bandwidth};
+    l->faults = faults_on_link(s->host.user.faults, from, to, &l->condition);
+    l->has_had_fault |= l->faults > 0;
+}
+
+static void refresh_kubelet_link(struct simulated *s, uint8_t from, uint8_t to) {
+    if (!s->links[from][to].has_had_fault) s->links[from][to] = *link_between(s, from, to);
+    refresh_link(s, from, to);
+}
+
 static void refresh_link_conditions(struct simulated *s) {
     for (uint8_t from = 0; from < s->endpoints; from++) {
         for (uint8_t to = 0; to < s->endpoints; to++) {
-            struct simulated_link *l = &s->links[from][to];
+            const struct simulated_link *l = &s->links[from][to];
             if (!l->has_had_fault && from == s->nodes) s->links[OBSERVER_ENDPOINT][to] = *l;
             if (!l->has_had_fault && to == s->nodes) s->links[from][OBSERVER_ENDPOINT] = *l;
-            l->condition =
-                (struct link_condition){.jitter_ns = s->config->jitter_ns, .rate_bytes_per_s = s->config->bandwidth};
-            l->faults = faults_on_link(s->host.user.faults, from, to, &l->condition);
-            l->has_had_fault |= l->faults > 0;
+            refresh_link(s, from, to);
         }
+    }
+    for (uint8_t node = 0; node < s->nodes; node++) {
+        refresh_kubelet_link(s, KUBELET_ENDPOINT, node);
+        refresh_kubelet_link(s, node, KUBELET_ENDPOINT);
     }
 }
 
@@ -86,12 +104,13 @@ int simulated_link_fault(struct host *h, struct active_fault *f, bool begins, st
     const struct link_condition *c = &f->spec.link;
     struct link_filter *filter = &s->filters[f - h->user.faults->list];
     link_filter_clear(filter);
+    if (begins) fault_add_probe_links(&f->spec, KUBELET_ENDPOINT);
     if (begins && fault_has_filter(&f->spec)) {
         if (f->spec.filter[0] && !(filter->compiled = filter_new(f->spec.filter, e))) return -1;
-        filter->lanes = xcalloc(ENDPOINTS_MAX, sizeof *filter->lanes);
+        filter->lanes = xcalloc(LINK_ENDS_MAX, sizeof *filter->lanes);
     }
 
-    for (uint8_t from = 0; begins && c->reset_ns && from < s->endpoints; from++)
+    for (uint8_t from = 0; begins && c->reset_ns && from < LINK_ENDS_MAX; from++)
         for (uint8_t to = 0; to < from; to++) {
             if (!(f->spec.links[from] >> to & 1) && !(f->spec.links[to] >> from & 1)) continue;
             uint32_t cut = kernel_reset_connections(s->kernel, from, to, filter->compiled);
@@ -161,7 +180,7 @@ static bool links_on_arrival(void *ctx, uint8_t from, uint8_t to, struct wire_pa
 int simulated_refuse_fault(struct host *h, const struct fault_spec *spec, struct error *e) {
     const struct disk_condition *d = &spec->disk;
     bool fails = d->sync_error_ppm || d->write_error_ppm || d->capacity_bytes || d->sync_lie_ppm || d->read_error_ppm ||
-                 d->read_rot_ppm;
+                 d->read_rot_ppm || fault_names_files(spec);
     if (h->node[0].filesystem || (spec->kind != FAULT_POWER && !fails)) return 0;
     if (h->user.world->no_fuse) return error_set(e, "this fault needs FUSE: %s", h->user.world->no_fuse);
     return error_set(
@@ -186,10 +205,10 @@ void toggle_slow_node(struct simulated *s, uint8_t node) {
 
 /* Repeats itself as long as the node has a read fault. */
 void expire_reads(struct simulated *s, uint8_t node) {
-    struct disk_condition c = faults_on_node(s->host.user.faults, node).disk;
-    s->node[node].expires_reads = c.read_error_ppm || c.read_rot_ppm;
+    struct filesystem *disk = s->host.node[node].filesystem;
+    s->node[node].expires_reads = disk && filesystem_has_read_faults(disk);
     if (!s->node[node].expires_reads) return;
-    filesystem_expire_reads(s->host.node[node].filesystem);
+    filesystem_expire_reads(disk);
     kernel_set_timer(s->kernel, kernel_now(s->kernel) + READ_CACHE_NS, TAG_EXPIRE_READS + node);
 }
 
@@ -201,6 +220,13 @@ static void apply_preemption(struct simulated *s, uint8_t node, struct preempt_c
     }
     c.calls_only |= s->lacks_debug_registers;
     kernel_preempt(s->kernel, node, c);
+}
+
+/* The file system only tells the kernel how long the sync of such a file takes, and does not wait itself. */
+static struct disk_condition delay_only_syncs(struct disk_condition c) {
+    c.sync_stall_ns += c.io_delay_ns;
+    c.io_delay_ns = 0;
+    return c;
 }
 
 bool simulated_apply_condition(struct host *h, uint8_t node, enum fault_kind kind, const struct node_condition *c) {
@@ -222,7 +248,10 @@ bool simulated_apply_condition(struct host *h, uint8_t node, enum fault_kind kin
         errors.sync_stall_ns = errors.io_delay_ns = 0; /* cleared, or the file system would wait in real time */
         n->stall_ns = c->disk.sync_stall_ns + c->disk.io_delay_ns;
         if (n->stall_ns < DISK_HANG_NS) kernel_end_hanging_syncs(s->kernel, node);
-        if (h->node[node].filesystem) filesystem_condition(h->node[node].filesystem, &errors);
+        if (h->node[node].filesystem) {
+            filesystem_condition(h->node[node].filesystem, &errors);
+            host_set_file_faults(h, node, delay_only_syncs);
+        }
         if (!n->expires_reads) expire_reads(s, node);
     }
     return kind == FAULT_PAUSE && (c->paused || c->paused_programs) && kernel_is_running(s->kernel, node);
@@ -234,15 +263,16 @@ static struct filesystem *disk_of_node(void *ctx, uint8_t node) {
 }
 
 /* Returns how long a sync takes. The delay of slow reads and writes is added to it, as in the protocol simulator. */
-static uint64_t faults_on_sync(void *ctx, uint8_t node) {
+static uint64_t faults_on_sync(void *ctx, uint8_t node, uint64_t stall_ns) {
     struct simulated *s = ctx;
     uint64_t duration_ns = prng_between(&s->sync_prng, s->config->sync_min_ns, s->config->sync_max_ns);
     if (node >= s->nodes) return duration_ns; /* a client's tool */
     struct simulated_node *n = &s->node[node];
     n->syncs++;
     s->counters.syncs++;
-    if (n->stall_ns) disk_count_delay(&n->delays, kernel_now(s->kernel), duration_ns + n->stall_ns);
-    return duration_ns + n->stall_ns;
+    stall_ns += n->stall_ns;
+    if (stall_ns) disk_count_delay(&n->delays, kernel_now(s->kernel), duration_ns + stall_ns);
+    return duration_ns + stall_ns;
 }
 
 struct disk_counters simulated_count_disk(struct host *h, uint8_t node) {

@@ -26,7 +26,7 @@ struct simulated_link {
 
 struct link_filter {                           /* of an active fault; all zero if it has none */
     struct filter *compiled;                   /* NULL if it has only from_opener */
-    struct link_queue (*lanes)[ENDPOINTS_MAX]; /* of the matching packets, by sender and receiver */
+    struct link_queue (*lanes)[LINK_ENDS_MAX]; /* of the matching packets, by sender and receiver */
 };
 
 struct simulated_node {
@@ -54,7 +54,7 @@ struct simulated {
     uint64_t own_cpu_ns; /* that harrow had used before this run */
     bool tried_debug_registers, lacks_debug_registers;
     struct prng network_prng, sync_prng;
-    struct simulated_link links[OBSERVER_ENDPOINT + 1][OBSERVER_ENDPOINT + 1];
+    struct simulated_link links[LINK_ENDS_MAX][LINK_ENDS_MAX];
     struct link_filter filters[FAULTS_MAX]; /* in the order of faults.list */
     struct streams *streams;                /* NULL before the first fault of streams */
     struct openers openers;
