@@ -52,7 +52,7 @@ struct capture {
 
 pcap_dumper_t *capture_file_open(const char *folder, uint32_t nodes, uint32_t endpoint, uint32_t snap_bytes,
                                  char *buffer, struct error *e) {
-    char *path = endpoint < nodes    ? xformat("%s/%s.pcap", folder, node_name(endpoint).text)
+    char *path = endpoint < nodes    ? xformat("%s/%s.pcap", folder, node_slot_name(endpoint).text)
                  : endpoint == nodes ? xformat("%s/clients.pcap", folder)
                                      : xformat("%s/clients-%u.pcap", folder, endpoint - nodes + 1);
     pcap_t *handle = pcap_open_dead_with_tstamp_precision(DLT_EN10MB, (int)snap_bytes, PCAP_TSTAMP_PRECISION_NANO);

@@ -387,7 +387,8 @@ end
 local function default_grace(_, nodes) return services.stop_grace(nodes) end
 
 local function terminate(who, options)
-  return on_program("kill", "terminate", who, options, { grace = options.grace or default_grace })
+  local fault = on_program("kill", "terminate", who, options, { grace = options.grace or default_grace })
+  return options.delete and core.declare(fault, nil, { delete = true, grace = true }) or fault
 end
 
 local function start_on_program(cluster, kind, name, who, options)

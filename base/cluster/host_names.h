@@ -5,7 +5,7 @@
 #pragma once
 
 #include "base/base.h"
-#include "base/cluster/cluster.h"
+#include "base/cluster/pod_slots.h"
 
 #define FIXED_ADDRESSES_MAX 4u           /* of one node; a Compose file gives it one in each of its networks */
 #define OWN_NETWORK UINT32_C(0x0a4d0000) /* 10.77.0.0, from which harrow assigns all other addresses */
@@ -47,11 +47,16 @@ struct host_names {
         uint8_t node;
     } published[PUBLISHED_PORTS_MAX];
     struct address_table table;
-    const struct routes *routes; /* borrowed; NULL without that field, and so on another machine; see routes.h */
+    const struct routes *routes;   /* borrowed; NULL without that field, and so on another machine; see routes.h */
+    const struct pod_slots *slots; /* borrowed; NULL unless the run has extra slots, which count as nodes here */
 };
 
 static inline bool host_names_are_dynamic(const struct host_names *names) {
     return names && names->table.nodes;
+}
+
+static inline const struct pod_slots *host_names_slots(const struct host_names *names) {
+    return names ? names->slots : NULL;
 }
 
 static inline uint32_t host_names_moves(const struct host_names *names) {

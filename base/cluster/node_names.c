@@ -2,13 +2,25 @@
 #include "base/cluster/node_names.h"
 
 static struct services current;
+static struct pod_slots slots;
 
 void node_names_use(const struct services *all) {
     current = *all;
+    slots.first = slots.end = 0;
+}
+
+void node_names_use_slots(const struct pod_slots *given) {
+    slots = *given;
 }
 
 struct node_label node_name(uint32_t node) {
-    return services_node_name(&current, node);
+    return services_node_name(&current, is_extra_slot(&slots, node) ? slots.node[node] : node);
+}
+
+struct node_label node_slot_name(uint32_t slot) {
+    struct node_label name = node_name(slot);
+    if (is_extra_slot(&slots, slot)) string_append(name.text, sizeof name.text, ".slot%u", slot + 1);
+    return name;
 }
 
 uint8_t node_named(struct bytes name) {
@@ -24,7 +36,7 @@ uint8_t node_named(struct bytes name) {
 }
 
 const char *node_service_name(uint32_t node) {
-    const struct service *s = service_of_node(&current, node);
+    const struct service *s = service_of_node(&current, is_extra_slot(&slots, node) ? slots.node[node] : node);
     return s ? s->name : "";
 }
 

@@ -1,9 +1,9 @@
 /* Decides how often a cluster starts for one run. Usually it starts once, but there are three exceptions.
  *
- * Spare slots, disks with FUSE and dynamic names must exist from the start. They also change a run and slow it down, so
- * it has them only if it needs them. Schedules declare that, and so do fields such as `spares` and `disk_faults`. But a
- * function of the scenario reveals it only by asking for such a fault. harrow then abandons the attempt, and starts
- * again with what was missing. The result is the same as if the scenario had the field.
+ * Spare slots, slots for old pods, disks with FUSE and dynamic names must exist from the start. They also change a run
+ * and slow it down, so it has them only if it needs them. Schedules declare that, and so do fields such as `spares` and
+ * `disk_faults`. But a function of the scenario reveals it only by asking for such a fault. harrow then abandons the
+ * attempt, and starts again with what was missing. The result is the same as if the scenario had the field.
  *
  * A node that crashed during the start, or never became ready under early faults, may be unable to start at all. That
  * is an error of the set-up, and no bug of the system. So harrow starts the cluster once more without faults, and after

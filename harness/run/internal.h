@@ -23,7 +23,7 @@ struct headroom {          /* see headroom.c */
     uint64_t last_memory_left;
 };
 
-#define RESTARTS_MAX 4u /* one each for spare slots, twins, disks and dynamic names */
+#define RESTARTS_MAX 5u /* one each for spare slots, twins, disks, dynamic names and the slots of pods */
 
 struct attempt { /* one start of the cluster; attempts.c says why a run may need several */
     struct run_options options;

@@ -262,7 +262,7 @@ void script_note_fallback(struct script *s, struct fallback fallback); /* adds t
 #define NEEDS_NAMES (UINT32_C(1) << FAULT_DNS) /* stands for all of FAULT_DYNAMIC_NAMES; stored runs have this bit */
 uint32_t twins_by_default(const struct target *t, uint32_t founders); /* `t` may be NULL */
 struct unprepared_need { /* a nemesis has failed because it needs something from scenario.open_needs */
-    uint32_t needs;      /* NEEDS_MEMBERS, NEEDS_TWINS, NEEDS_DISKS, NEEDS_NAMES, or 0 if none has */
+    uint32_t needs;      /* one of the four above, NEEDS_POD_SLOTS, or 0 if none has */
     bool is_guess;       /* it has asked for no change, but the cluster was too small for it */
     struct error note;   /* for the result of the next attempt, with the line and the field to add */
 };

@@ -88,6 +88,10 @@ struct world_output {         /* what a world keeps of a run; the caller owns th
     bool skip_hash;           /* the caller does not need trace_hash, so the world may skip hashing */
 };
 
+/* A bit of world_config.needs that is no capability: the scenario may delete a pod with a grace period. Stored runs
+ * have this bit. */
+#define NEEDS_POD_SLOTS (UINT32_C(1) << 31)
+
 /* The settings of a world, mostly from the scenario. A zero selects the target's default. */
 struct world_config {
     /* What runs. */

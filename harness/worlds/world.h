@@ -10,6 +10,7 @@
 
 #include "base/cluster/error_kind.h"
 #include "base/cluster/members.h"
+#include "base/cluster/pod_slots.h"
 #include "base/cluster/shape.h"
 #include "base/notes.h"
 #include "harness/worlds/capabilities.h"
@@ -325,6 +326,8 @@ struct world_caveats { /* what limits the evidence of a run; the run only reads 
     const char *machine_fault;
     bool lost_output;         /* because of it, a log lacks lines, which may have shown a failure */
     const char *host_problem; /* names a host that was lost, late or broken, or is NULL; the run is then unknown */
+    const char *late_pod;     /* describes the first new pod that had to wait for the old one, or is NULL */
+    uint64_t late_pod_ns;     /* when the old one was deleted */
     json_t *hosts, *links;    /* on several machines, after add_final_samples: as in the result; the world owns them */
     json_t *later_targets;    /* the specs that nodes got during the run, as in an upgrade; or NULL */
     struct notes notes;       /* the world frees them */
@@ -354,6 +357,7 @@ struct world {
     bool discards_files;  /* set before `free`: nobody will read the run's folder */
     bool discards_disks;  /* set before `free`: the disks of nodes on other hosts need not come back */
 
+    const struct pod_slots *slots; /* NULL unless pods have extra slots; what the caller gets names their nodes */
     struct world_caller caller;
     struct roster roster;
     struct world_activity activity;
@@ -432,6 +436,7 @@ static inline void world_note(struct world *w, enum note_kind kind) {
 /* Adds a sample to the history at the current time; `text` may be NULL. */
 static inline void world_sample(const struct world *w, struct sample s, const char *text) {
     s.time_ns = world_now_ns(w);
+    s.node = node_of_slot(w->slots, s.node);
     s.text = text ? history_intern(w->caller.history, text) : NO_STRING;
     history_sample(w->caller.history, s);
 }
@@ -442,7 +447,9 @@ static inline void PRINTF_LIKE(3, 4) world_log(const struct world *w, uint8_t no
     va_start(arguments, format);
     char *text = xvformat(format, arguments);
     va_end(arguments);
-    world_sample(w, (struct sample){.kind = SAMPLE_LOG, .node = node}, text);
+    char *of_old_pod = is_extra_slot(w->slots, node) ? xformat("(old pod) %s", text) : NULL;
+    world_sample(w, (struct sample){.kind = SAMPLE_LOG, .node = node}, of_old_pod ? of_old_pod : text);
+    free(of_old_pod);
     free(text);
 }
 
@@ -457,6 +464,7 @@ static inline void world_sample_json(const struct world *w, uint64_t time_ns, ui
     struct history *h = w->caller.history;
     char *text = shorten_json_numbers(json_dumps(object, JSON_COMPACT));
     assert(text);
+    node = node_of_slot(w->slots, node);
     history_sample(h, (struct sample){.time_ns = time_ns, .kind = kind, .node = node, .text = history_intern(h, text)});
     free(text);
     json_decref(object);
@@ -468,6 +476,8 @@ static inline void world_report_if_late(const struct world *w, uint8_t from, uin
     const struct late_packet_listener *listener = &w->caller.observers.on_late_packet;
     if (!listener->call || took_ns < latency_ns + LATE_PACKET_NS) return;
     uint64_t now_ns = world_now_ns(w);
+    from = node_of_slot(w->slots, from);
+    to = node_of_slot(w->slots, to);
     if (took_ns <= now_ns) listener->call(listener->ctx, &(struct late_packet){now_ns - took_ns, now_ns, from, to});
 }
 
@@ -487,12 +497,14 @@ static inline void world_wake_waiters(struct world *w, struct moment_waiters *al
 /* Reports an exit at the current time; `how` becomes its text. */
 static inline void world_exit(const struct world *w, struct node_exit x, const char *how) {
     x.time_ns = world_now_ns(w);
+    x.node = node_of_slot(w->slots, x.node);
     x.text = history_intern(w->caller.history, how);
     if (w->caller.on_exit && !world_is_byzantine(w, x.node)) w->caller.on_exit(w->caller.ctx, &x);
 }
 
 /* Logs why a fault had no effect on a node. The run's result cites `why`. */
 static inline void world_no_effect(const struct world *w, uint8_t node, const char *fault, const char *why) {
+    node = node_of_slot(w->slots, node);
     world_log(w, node, "%s had no effect: %s", fault, why);
     if (w->caller.on_no_effect) w->caller.on_no_effect(w->caller.ctx, node, why);
 }

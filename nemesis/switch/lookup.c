@@ -24,7 +24,7 @@ static uint32_t nodes_named(const struct host_names *names, const char *name) {
         snprintf(numbered.text, sizeof numbered.text, "n%u", i + 1);
         if (strcasecmp(name, numbered.text) == 0) nodes = 1u << i;
     }
-    return nodes;
+    return slots_of_pods(names->slots, nodes);
 }
 
 /* `column` is one of the address table, or NULL for the current addresses. */
@@ -92,7 +92,7 @@ static bool selects_name(const struct host_names *names, const struct fault_spec
 static struct lookup faulty_answer(const struct host_names *names, const struct fault_spec *spec, struct meaning m) {
     const struct dns_condition *c = &spec->dns;
     if (c->stale) return answer_with(names, m, names->table.previous);
-    if (c->address_of) return addresses_of(names, c->address_of, NULL);
+    if (c->address_of) return addresses_of(names, slots_of_pods(names->slots, c->address_of), NULL);
     if (!c->wrong)
         return (struct lookup){c->hang ? LOOKUP_UNANSWERED : c->nxdomain ? LOOKUP_NO_SUCH_NAME : LOOKUP_FAILED};
     uint32_t address = *spec->address ? inet_addr(spec->address) : own_network_address(NOBODYS_ADDRESS);

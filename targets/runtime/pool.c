@@ -102,7 +102,7 @@ static void copy_settings(struct third_party_pool *p, const char *const *setting
 
 struct third_party_pool *third_party_pool_new(const struct third_party_target *t, const struct third_party_cluster *c,
                                               uint32_t slots, struct error *e) {
-    assert(c->size >= 1 && c->size <= MEMBERS_MAX);
+    assert(c->size >= 1 && c->size <= NODES_MAX);
     struct third_party_pool *p = xcalloc(1, sizeof *p);
     p->target = t;
     p->cluster = *c;

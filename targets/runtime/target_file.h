@@ -80,6 +80,9 @@ struct third_party_cluster {
 /* Changes a copy of the cluster, so that the original stands for its twin: it gets the twin's folder and commands. */
 void third_party_as_twin(struct third_party_cluster *c, uint8_t twin, uint8_t original);
 struct address_text third_party_address(const struct third_party_cluster *c, uint32_t node); /* where it is now */
+static inline uint32_t third_party_places(const struct third_party_cluster *c) { /* without the extra slots of pods */
+    return c->size - mask_count(extra_slots(host_names_slots(c->names)));
+}
 
 struct lua_State;
 /* These push the modules `json` and `base64` of target files. */
@@ -218,6 +221,8 @@ static inline const struct pod_container *pod_container(const struct pod_options
 uint32_t third_party_containers_max(const struct third_party_target *t); /* in any pod, or 0; `t` may be NULL */
 const struct pod_options *third_party_pod(const struct third_party_target *t, uint32_t node); /* or NULL */
 bool third_party_has_pods(const struct third_party_target *t);                                /* `t` may be NULL */
+/* Returns the mask of the nodes whose new pod starts while the old one terminates. `t` may be NULL. */
+uint32_t third_party_replaced_at_once(const struct third_party_target *t);
 /* Loads the images of the init containers and sidecars that node() returns for a cluster with made-up addresses. */
 int third_party_load_pod_images(const struct third_party_target *t, const char *spec, struct error *e);
 

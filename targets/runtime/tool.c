@@ -12,7 +12,10 @@ int tool_start(struct tool_process *p, const struct third_party_cluster *c, cons
     *p = (struct tool_process){c->io, .status_fd = -1};
     if (!c->io && !c->commands.spawn)
         return error_set(e, "%s: programs can only be started during a run", tool->argv[0]);
-    int pid = c->io ? c->io->run(c->io->ctx, tool, &p->status_fd, e) : c->commands.spawn(c->commands.ctx, tool, e);
+    struct third_party_tool placed = *tool;
+    placed.node = slot_of_pod(host_names_slots(c->names), tool->node);
+    int pid =
+        c->io ? c->io->run(c->io->ctx, &placed, &p->status_fd, e) : c->commands.spawn(c->commands.ctx, &placed, e);
     if (pid < 0) return -1;
     if (!c->io) p->status_fd = (int)syscall(SYS_pidfd_open, pid, 0);
     p->pid = pid;

@@ -272,7 +272,9 @@ static struct raw_address follow_published_port(const struct socket *s, const st
     const struct host_names *names = s->k->options.names;
     const struct published_port *p =
         is_local && is_caller_host(s->k, s->host) ? host_names_published(names, a.port) : NULL;
-    return p ? address_to_raw(address_of_ipv4(host_names_address(names, p->node, 0), p->inner), s->family) : *given;
+    if (!p) return *given;
+    uint32_t address = host_names_address(names, slot_of_pod(names->slots, p->node), 0);
+    return address_to_raw(address_of_ipv4(address, p->inner), s->family);
 }
 
 /* Without a node, the socket connects to port 0 of its own host, which refuses at once. */

@@ -126,6 +126,8 @@ void collect_setup(const struct runner *r, struct facts *f) {
                     .starved_windows = c->starved_windows,
                     .problem = c->machine_fault,
                     .lost_output = c->lost_output,
+                    .late_pod = c->late_pod,
+                    .late_pod_ns = c->late_pod_ns,
                     .hosts = c->hosts ? describe_hosts(c, f) : NULL,
                     .host_problem = c->host_problem},
         .mistake = {m->text, m->last_lines, m->certain},

@@ -93,6 +93,8 @@ static const struct field machine_fields[] = {
     {FIELD(machine_facts, starved_windows, AS_INTEGER)},
     {FIELD(machine_facts, problem, AS_STRING)},
     {FIELD(machine_facts, hosts, AS_STRING)},
+    {FIELD(machine_facts, late_pod, AS_STRING)},
+    {FIELD(machine_facts, late_pod_ns, AS_INTEGER)},
     {FIELD(machine_facts, host_problem, AS_STRING)},
     {0},
 };

@@ -203,6 +203,13 @@ static void blame_lowered_limits(const struct store_facts *s, struct check_list 
     }
 }
 
+/* Under Kubernetes, the new pod might have served while the old one terminated. */
+static void blame_late_pod(const struct machine_facts *m, struct check_list *c) {
+    struct check_result note = check_note("limit", "%s", m->late_pod);
+    note.reason = "a new pod had to wait for the old one";
+    add_cause(c, note, TRAIT_NEEDS_MACHINE, m->late_pod_ns);
+}
+
 /* Followers refuse pinned clients, which the limits of a scenario allow for only if it pins them itself. */
 static void blame_pinning(struct check_list *c) {
     const char *why = "with --set pinned, clients do not follow the leader, so the scenario's limits on service prove "
@@ -334,6 +341,7 @@ void check_outside_causes(const struct judge *j, struct check_list *c) {
     if (!s->mistake.text) blame_target_file(f, c);
     if (!s->store.refused) blame_full_lists(f, c);
     if (s->store.limits_reached) blame_lowered_limits(&s->store, c);
+    if (m->late_pod) blame_late_pod(m, c);
     if (s->settings.pinned_by_set) blame_pinning(c);
     if (m->hosts) checks_insert(c, c->count, check_note("hosts", "%s", m->hosts), 0);
     if (m->host_problem) blame_host(m->host_problem, c);

@@ -44,6 +44,8 @@ struct machine_facts {
     bool lost_output;                     /* because of it, a log lacks lines */
     const char *hosts;                    /* describes the hosts of a run on several machines, or is NULL */
     const char *host_problem;             /* names one that was lost or late, or is NULL */
+    const char *late_pod;                 /* describes the first new pod that had to wait for the old one, or is NULL */
+    uint64_t late_pod_ns;
 };
 
 struct first_finding { /* of one kind, by the simulated kernel */

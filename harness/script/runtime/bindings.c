@@ -448,6 +448,7 @@ static int core_begin_fault(lua_State *L) {
     uint32_t fault;
     uint32_t needs = fault_needs(&r.spec);
     needs_ask(L, needs);
+    needs_ask_pod_slots(L, &r.spec);
     struct script_place at =
         s->cluster->history && s->cluster->history->keeps_tries ? script_error_place(s, L) : (struct script_place){0};
     if (at.line && strcmp(at.file, s->name) == 0) r.line = (uint32_t)at.line;

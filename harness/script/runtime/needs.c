@@ -65,6 +65,7 @@ static int core_declare(lua_State *L) {
     if (script_of(L)->loaded) return 1;
     int kind = fault_kind_find(luaL_optstring(L, 2, ""));
     struct declaration d = {kind < 0 ? 0 : UINT32_C(1) << kind};
+    bool deletes = false, has_grace = false;
     for (lua_pushnil(L); lua_istable(L, 3) && lua_next(L, 3); lua_pop(L, 1)) {
         bool is_set = lua_type(L, -1) == LUA_TNUMBER ? lua_tonumber(L, -1) != 0 : lua_toboolean(L, -1);
         if (!is_set || lua_type(L, -2) != LUA_TSTRING) continue;
@@ -73,7 +74,10 @@ static int core_declare(lua_State *L) {
         if (kind == FAULT_DISK && strcmp(name, "file") == 0) d.needs |= FAULT_DISK_FILES;
         d.has_timeline |= strcmp(name, "at") == 0;
         d.only_reacts |= strcmp(name, "reacts") == 0;
+        deletes |= strcmp(name, "delete") == 0;
+        has_grace |= strcmp(name, "grace") == 0;
     }
+    if (deletes && has_grace) script_of(L)->load.needs.built |= NEEDS_POD_SLOTS;
     return add_declaration(L, d);
 }
 
@@ -139,6 +143,17 @@ void needs_ask(lua_State *L, uint32_t needs) {
     if (!missing || (first == NEEDS_MEMBERS && s->world->real_time && !would_get_spares(&s->scenario))) return;
     note_unprepared(L, first, false);
     script_fail(L, "the run must start again with %s", describe_need(first));
+}
+
+/* No field of a scenario declares these slots, so the next attempt gets no note. */
+void needs_ask_pod_slots(lua_State *L, const struct fault_spec *spec) {
+    struct script *s = script_of(L);
+    if (!(s->scenario.open_needs & NEEDS_POD_SLOTS) || !spec->kill.deletes || !spec->kill.grace_ns ||
+        !(spec->nodes & third_party_replaced_at_once(s->scenario.target->file)))
+        return;
+    if (!s->nemeses.unprepared.needs || s->nemeses.unprepared.is_guess)
+        s->nemeses.unprepared = (struct unprepared_need){NEEDS_POD_SLOTS};
+    script_fail(L, "the run must start again with slots for new pods");
 }
 
 void needs_require(lua_State *L, uint32_t needs, const char *subject) {
@@ -232,10 +247,15 @@ void needs_read(struct fields *f) {
     fields_boolean(f, "name_faults", &name_faults);
     if (name_faults || prepared & FAULT_DYNAMIC_NAMES) prepared |= NEEDS_NAMES;
 
+    /* What is built counts, so that a shrunk scenario has the same slots as its original. */
+    bool may_overlap = o->given_target && third_party_replaced_at_once(o->given_target->file);
+    if (may_overlap) prepared |= n->built & NEEDS_POD_SLOTS;
+
     s->scenario.needs = prepared;
     s->scenario.certain_needs = n->listed.needs;
     s->scenario.open_needs = has_effect && !(prepared & NEEDS_DISKS) ? NEEDS_DISKS : 0;
     if (!(prepared & NEEDS_NAMES)) s->scenario.open_needs |= s->load.options->name_capabilities;
+    if (may_overlap) s->scenario.open_needs |= NEEDS_POD_SLOTS & ~prepared;
 }
 
 /* The shipped and the generated scenarios have the fields that their functions need. */

@@ -23,6 +23,7 @@ struct declaration declaration_join(struct declaration a, struct declaration b);
 void needs_read(struct fields *scenario); /* sets the scenario's needs; call it after nemesis_log_start */
 /* A nemesis is about to use these capabilities. Raises an error if the run must start again to have them. */
 void needs_ask(lua_State *L, uint32_t needs);
+void needs_ask_pod_slots(lua_State *L, const struct fault_spec *spec); /* the same, if this fault needs them */
 /* Raises an error about `subject` unless the run has them. */
 void needs_require(lua_State *L, uint32_t needs, const char *subject);
 bool would_get_spares(const struct scenario *k);              /* if its run started again for a membership change */

@@ -51,12 +51,16 @@ bool node_move(void *cluster, uint8_t node, const struct fault_spec *spec) {
     uint8_t heir = spec->kill.heir ? (uint8_t)__builtin_ctz(spec->kill.heir) : NODE_NONE;
     assert(h->dynamic_names && !c->node[node].runs);
 
-    host_names_move(h->dynamic_names, node, heir);
-    if (h->ops->move(h, node, &e) || network_update_hosts_file(h->dynamic_names, node, h->confinement[node], &e)) {
+    uint8_t slot = slot_of_pod(c->world.slots, node);
+    host_names_move(h->dynamic_names, slot, slot_of_pod(c->world.slots, heir));
+    if (h->ops->move(h, node, &e) || network_update_hosts_file(h->dynamic_names, slot, h->confinement[slot], &e)) {
         machine_fail(&c->machine, "cannot move %s: %s", node_name(node).text, e.text);
         return false;
     }
-    world_log(&c->world, node, "has moved from %s to %s", old.text, address_of_node(c, node).text);
+    if (overlap_old_pods(c, 1u << node)) /* `old` may be that of an unused slot */
+        world_log(&c->world, node, "has the address %s", address_of_node(c, node).text);
+    else
+        world_log(&c->world, node, "has moved from %s to %s", old.text, address_of_node(c, node).text);
     if (heir != NODE_NONE) world_log(&c->world, heir, "now also has the address %s", old.text);
 
     c->node[node].names_due_ns = host_now_ns(c) + spec->kill.names_after_ns;
@@ -70,10 +74,11 @@ void addresses_update_names(struct cluster *c) {
     struct address_table *t = &c->host->dynamic_names->table;
     uint32_t running = 0;
     for (uint8_t node = 0; node < t->nodes; node++) {
-        if (c->node[node].runs) running |= 1u << node;
+        uint8_t slot = slot_of_pod(c->world.slots, node);
+        if (c->node[node].runs) running |= 1u << slot;
         bool is_due = c->is_recovering || c->node[node].names_due_ns <= host_now_ns(c);
-        if (!is_due || t->listed[node] == t->current[node]) continue;
-        t->listed[node] = t->current[node];
+        if (!is_due || t->listed[slot] == t->current[slot]) continue;
+        t->listed[slot] = t->current[slot];
         world_log(&c->world, node, "is now listed in DNS at %s", address_of_node(c, node).text);
     }
     t->running = running;
@@ -96,9 +101,9 @@ void addresses_update_routes(struct cluster *c) {
         present |= (uint32_t)p.exists << node;
         *(p.is_terminating ? &draining : &ready) |= (uint32_t)p.is_serving << node;
     }
-    t->present = present;
-    t->ready = ready;
-    t->draining = draining;
+    t->present = slots_of_pods(c->world.slots, present);
+    t->ready = slots_of_pods(c->world.slots, ready);
+    t->draining = slots_of_pods(c->world.slots, draining);
 }
 
 void addresses_poll_routes(struct cluster *c) {

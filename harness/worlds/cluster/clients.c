@@ -329,7 +329,7 @@ static void record_try(struct cluster_client *c, struct third_party_route route,
     struct history *h = c->cluster->world.caller.history;
     uint64_t now = world_now_ns(&c->cluster->world);
     if (outcome == TRY_UNKNOWN && now >= c->deadline_ns) outcome = TRY_TIMEOUT;
-    if (c->cluster->config.nodes == 1) route = (struct third_party_route){0, 0};
+    if (third_party_places(&c->cluster->host->layout) == 1) route = (struct third_party_route){0, 0};
     if (c->refusals == 0) c->route.first = route.first;
     c->route.last = route.last;
     uint8_t node = route.last == NODE_NONE ? c->asked : route.last;

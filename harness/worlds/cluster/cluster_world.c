@@ -69,6 +69,7 @@ static void on_timer(void *ctx, uint64_t tag) {
     case TIMER_TESTS: c->driver->on_tests_timer(c); break;
     case TIMER_PROBE: probes_on_timer(c, (uint8_t)id); break;
     case TIMER_POD_STOP: pod_continue_stop(c, (uint8_t)id); break;
+    case TIMER_OLD_POD: overlap_on_timer(c, (uint8_t)id); break;
     case TIMER_NAMES: addresses_update_names(c); break;
     case TIMER_KILL: node_end_grace(c, (uint8_t)id, ALL_PROGRAMS, host_now_ns(c)); break;
     }
@@ -83,7 +84,7 @@ static void on_calls(void *ctx) {
 
 static void on_step(void *ctx, uint8_t node) {
     struct cluster *c = ctx;
-    log_times_read_node(c, node, world_now_ns(&c->world));
+    log_times_read_node(c, node_of_pod(c, node), world_now_ns(&c->world));
     inside_poll(c);
     if (c->driver->on_step) c->driver->on_step(c, node);
 }
@@ -104,9 +105,15 @@ static void add_output(void *ctx, uint8_t node, const struct host_log *log, stru
     log_times_read_node(c, node, c->start_ns && time_ns > c->start_ns ? time_ns - c->start_ns : 0);
 }
 
-static void on_program_exit(void *ctx, uint8_t node, uint8_t program, int status) {
-    log_mask_end_line(((struct cluster *)ctx)->host->node[node].log[program].mask); /* its last words may be cut */
-    node_on_exit(ctx, node, program, status);
+static void on_program_exit(void *ctx, uint8_t slot, uint8_t program, int status) {
+    struct cluster *c = ctx;
+    log_mask_end_line(c->host->node[slot].log[program].mask); /* its last words may be cut */
+    node_on_exit(c, pod_in_slot(c->world.slots, slot), program, status);
+}
+
+static void on_program_crash(void *ctx, uint8_t slot, uint8_t program, const struct process_crash *crash) {
+    struct cluster *c = ctx;
+    node_on_crash(c, pod_in_slot(c->world.slots, slot), program, crash);
 }
 
 static void begin_recovery(struct cluster *c) {
@@ -139,7 +146,8 @@ static uint32_t fault_begin(struct world *w, const struct fault_spec *spec, stru
     if (c->host->ops->refuse && c->host->ops->refuse(c->host, spec, e)) return 0;
     if (addresses_check_fault(c, spec, e)) return 0;
     inside_read_before_fault(c);
-    uint32_t fault = faults_begin(&c->faults, spec, e);
+    struct fault_spec widened = overlap_widen_fault(c, spec);
+    uint32_t fault = faults_begin(&c->faults, &widened, e);
     twins_update_routes(c);
     if (spec->kind == FAULT_POWER) inside_skip(c, spec->nodes);
     if (!fault || spec->kind != FAULT_UPKEEP || c->driver->start_upkeep(c, spec, e) == 0) return fault;
@@ -320,7 +328,8 @@ int cluster_open_host(struct cluster *c, host_maker *make_host, struct error *e)
                              on_step,
                              on_output,
                              add_output,
-                             .on_crash = node_on_crash};
+                             .on_crash = on_program_crash,
+                             .slots = c->world.slots};
     c->host = make_host(&user, e);
     if (c->world.caller.observers.stops) c->world.caller.observers.stops->host = c->host;
     return c->host ? c->host->files->check_installed(c->host, e) : -1;
@@ -361,13 +370,14 @@ struct world *cluster_new_with(const struct world_config *config, struct world_c
     c->seed = config->seed;
     c->target = target;
     c->driver = driver;
+    overlap_add_slots(c);
     /* Nodes see the modes of the files that harrow makes for them. The run's folder already has the user's mode. */
     c->users_umask = umask(NODE_UMASK);
     faults_reset(&c->faults, &cluster_fault_ops, c);
     c->faults.vacant = &c->world.activity.vacant;
     c->faults.twins = &c->world.activity.twins;
-    c->faults.nodes = config->nodes;
-    c->faults.endpoints = regions_endpoints(&config->regions, config->nodes);
+    c->faults.nodes = c->config.nodes;
+    c->faults.endpoints = regions_endpoints(&config->regions, c->config.nodes);
     machine_begin(&c->machine, &c->world);
     int failed = driver->open_host ? driver->open_host(c, make_host, e) : cluster_open_host(c, make_host, e);
     if (!failed && start_cluster(c, e) == 0) {

@@ -16,6 +16,7 @@
 #define SHUTDOWN_NS (5 * NS_PER_S)    /* an earlier failure is not the reason of an exit */
 
 static struct crash_names *names_of(struct cluster *c, uint8_t node) {
+    node = node_of_pod(c, node);
     if (!c->names[node]) c->names[node] = crash_names_new(target_of_node(c->target, node)->file, log_kind);
     return c->names[node];
 }
@@ -124,7 +125,7 @@ void crashes_name_exit(struct cluster *c, uint8_t program, const struct process_
 
     const char *path = c->host->node[x->node].log[program].path;
     uint64_t from = MAX(p->log_start, p->log_explained);
-    const struct node_failure *reason = find_reason(c, x->node, program, from);
+    const struct node_failure *reason = find_reason(c, node_of_pod(c, x->node), program, from);
     char *log = xmalloc(LAST_WORDS_BYTES), report[REPORT_BYTES];
     struct exit_evidence evidence = {.log = bytes_of(log, read_log_tail(path, from, log, LAST_WORDS_BYTES)),
                                      .failure = reason ? read_report(c, reason, report) : (struct bytes){0},

@@ -90,8 +90,9 @@ static uint32_t programs_hit(const struct node *n, const struct fault_spec *spec
     return programs_named(n, spec->program) & ~(uint32_t)(*spec->program && *n->pod.init_name);
 }
 
-static int begin_kill_fault(void *cluster, const struct fault_spec *spec, uint32_t *reached, struct error *e) {
+static int begin_kill_fault(void *cluster, const struct fault_spec *given, uint32_t *reached, struct error *e) {
     struct cluster *c = cluster;
+    struct fault_spec copy = *given, *spec = &copy;
     uint32_t running = 0;
     EACH_PLACE(node, spec->kill.wipe ? spec->nodes : 0)
         if (target_of_node(c->target, node)->has_prepare)
@@ -101,6 +102,7 @@ static int begin_kill_fault(void *cluster, const struct fault_spec *spec, uint32
                 target_of_node(c->target, node)->title);
     if (spec->settings[0] && nodes_change_settings(c, spec->nodes, spec->settings, e)) return -1;
     if (spec->crash.restore_from && nodes_copy_backup(c, (uint8_t)(spec->crash.restore_from - 1), e)) return -1;
+    spec->nodes = overlap_on_kill_fault(c, given);
     EACH_PLACE(node, spec->nodes)
         if (node_still_runs(c, (uint8_t)node) & programs_hit(&c->node[node], spec)) running |= 1u << node;
     *reached |= running;

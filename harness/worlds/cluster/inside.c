@@ -474,6 +474,7 @@ static void read_new_lines(struct cluster *c, struct followed_file *f) {
     if (fd < 0) return;
     if (!f->execution)
         f->seen = (struct node_failure){world_now_ns(&c->world), f->node, .phase = node_phase(c, f->node, f->program)};
+    if (!f->execution) f->seen.phase.stopping |= overlap_old_pods(c, 1u << f->node) != 0; /* they share the log */
     for (ssize_t got; f->offset < size && (got = pread(fd, block, sizeof block, f->offset)) > 0; f->offset += got)
         split_lines(c, f, block, block + got);
     close(fd);

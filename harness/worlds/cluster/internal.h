@@ -5,6 +5,7 @@
  *   pods.c           the states of the nodes that are Kubernetes pods
  *   pod_stops.c      stops their containers
  *   probes.c         runs their probes
+ *   overlap.c        starts the new pod of a ReplicaSet beside the old one
  *   faults.c         applies faults to the nodes
  *   addresses.c      moves nodes to new addresses
  *   twins.c          starts and stops second copies of nodes
@@ -155,6 +156,7 @@ enum cluster_timer {
     TIMER_TESTS,
     TIMER_PROBE,
     TIMER_POD_STOP,
+    TIMER_OLD_POD,
     TIMER_NAMES
 };
 
@@ -173,8 +175,9 @@ struct cluster {
     uint64_t start_deadline_ns;           /* when they must be up, on the host's clock */
     struct heap wakes;                    /* the caller's pending timers, with their tags */
     uint64_t sequence;
-    uint64_t seed; /* that of the run, or of the latest `reseed` */
-    struct node node[NODES_MAX];
+    uint64_t seed;                  /* that of the run, or of the latest `reseed` */
+    struct node node[NODES_MAX];    /* those with the number of an extra slot are old pods */
+    struct pod_slots slots;         /* unused unless world.slots points to it */
     uint32_t incarnations;          /* the number of nodes that have been enlisted */
     struct services parts;          /* the services or kinds of the target file */
     struct cluster_client *clients; /* NULL if the driver has its own */
@@ -213,6 +216,10 @@ static inline uint32_t founders_count(const struct cluster *c) {
     return c->config.nodes - c->config.spares;
 }
 
+static inline uint8_t node_of_pod(const struct cluster *c, uint8_t number) { /* differs only for an old pod */
+    return node_of_slot(c->world.slots, number);
+}
+
 static inline void log_node_event(const struct cluster *c, uint8_t node, const char *text) {
     world_log(&c->world, node, "%s", text);
 }
@@ -222,7 +229,7 @@ static inline const struct target *node_target(const struct cluster *c, uint8_t 
 }
 
 static inline const struct target *node_service(const struct cluster *c, uint8_t node) {
-    return target_of_node(node_target(c, node), node);
+    return target_of_node(node_target(c, node), node_of_pod(c, node));
 }
 
 /* supervisor.c */
@@ -269,6 +276,15 @@ void restarts_back_off(struct cluster *c, uint8_t node, uint8_t program); /* for
 void restarts_on_recovery(struct cluster *c);                             /* ends the long delays */
 bool job_has_failed(const struct cluster *c, uint8_t node);
 bool is_in_crash_loop(const struct cluster *c, uint8_t node); /* it is down after several exits before time 0 */
+
+/* overlap.c */
+void overlap_add_slots(struct cluster *c); /* to c->config, if the run needs them; call it before the host exists */
+struct fault_spec overlap_widen_fault(const struct cluster *c, const struct fault_spec *given); /* to those slots */
+uint32_t overlap_old_pods(const struct cluster *c, uint32_t nodes); /* returns the mask of their numbers */
+/* Starts the new pods for a fault that begins. Returns the mask of what the fault must stop in place of its nodes. */
+uint32_t overlap_on_kill_fault(struct cluster *c, const struct fault_spec *spec);
+void overlap_on_gone(struct cluster *c, uint8_t old);
+void overlap_on_timer(struct cluster *c, uint8_t number);
 
 extern const struct fault_ops cluster_fault_ops; /* faults.c */
 

@@ -85,7 +85,7 @@ void log_times_read_node(struct cluster *c, uint8_t node, uint64_t time_ns) {
 
 void log_times_read(struct cluster *c) {
     for (uint8_t node = 0; c->log_times && node < c->config.nodes; node++)
-        log_times_read_node(c, node, world_now_ns(&c->world));
+        if (node_of_pod(c, node) == node) log_times_read_node(c, node, world_now_ns(&c->world));
 }
 
 void log_times_on_timer(struct cluster *c) {

@@ -43,7 +43,7 @@ void metrics_read(struct cluster *c) {
 
 void metrics_finish(struct cluster *c) {
     if (!c->scrapers) return;
-    uint32_t nodes = first_nodes(c->config.nodes) & ~c->world.activity.vacant;
+    uint32_t nodes = first_nodes(c->config.nodes) & ~c->world.activity.vacant & ~extra_slots(c->world.slots);
     for (const char *const *note = scrapers_notes(c->scrapers, nodes); *note; note++)
         world_note_printf(&c->world, NOTE_NO_METRICS, "%s", *note);
 }

@@ -30,7 +30,7 @@
 #define SUFFIX_STRIDE 1299709u /* a prime, so that the suffixes of a node's pods differ from each other */
 
 const struct pod_options *pod_options_of(const struct cluster *c, uint8_t node) {
-    return third_party_pod(c->target->file, node);
+    return third_party_pod(c->target->file, node_of_pod(c, node));
 }
 
 static bool is_ready(const struct cluster *c, uint8_t node) {
@@ -71,7 +71,8 @@ int pod_add_containers(struct cluster *c, uint8_t node, struct error *e) {
 uint8_t pod_awaited_by(const struct cluster *c, uint8_t node) {
     const struct pod_options *options = pod_options_of(c, node);
     if (!options || !options->is_ordered || c->node[node].pod.state != POD_GONE) return NODE_NONE;
-    EACH_PLACE(other, service_of_node(&c->target->services, node)->nodes & first_nodes(node) & ~c->faults.dead)
+    EACH_PLACE(other,
+               service_of_node(&c->target->services, node_of_pod(c, node))->nodes & first_nodes(node) & ~c->faults.dead)
         if (!is_ready(c, (uint8_t)other) && !c->node[other].completed) return (uint8_t)other;
     return NODE_NONE;
 }
@@ -293,7 +294,7 @@ void pod_amend_report(const struct cluster *c, uint8_t node, struct node_report 
     if (!pod_options_of(c, node)) return;
     const struct node *n = &c->node[node];
     r->is_awaited = !r->status.up && !n->completed;
-    r->status.up = is_ready(c, node) && !service_of_node(&c->target->services, node)->once;
+    r->status.up = is_ready(c, node) && !service_of_node(&c->target->services, node_of_pod(c, node))->once;
     r->has_served &= n->pod.was_ready;
     EACH_PLACE(i, n->completed ? 0 : n->programs) r->status.on_probation |= is_on_probation(c, node, i);
 

@@ -274,6 +274,11 @@ static void mark_stopped(struct cluster *c, uint8_t node, uint8_t program, const
     pod_on_stopped(c, node, program);
     if (c->node[node].runs) return;
     addresses_update_names(c);
+    if (node_of_pod(c, node) != node) {
+        overlap_on_gone(c, node);
+        return;
+    }
+
     c->node[node].stalls_when_down = c->world.activity.disks.last[node].syncs_stalled;
     if (c->driver->stopped) c->driver->stopped(c, node);
     record_node_state(c, node, SAMPLE_NODE_DOWN, cause);
@@ -390,7 +395,7 @@ void node_on_exit(void *cluster, uint8_t node, uint8_t program, int status) {
         mark_stopped(c, node, program, NULL);
         return;
     }
-    const struct third_party_service *service = third_party_service_of(c->target->file, node);
+    const struct third_party_service *service = third_party_service_of(c->target->file, node_of_pod(c, node));
     bool is_main = n->pod.number ? !pod_container(&service->pod, program)->is_init : program == 0;
     if (status == 0 && is_main && !ordered && service && service->may_complete) {
         complete_job(c, node, program);
@@ -435,7 +440,7 @@ void nodes_kill(struct cluster *c, uint32_t nodes, uint32_t programs) {
 }
 
 bool node_has_own_grace(const struct cluster *c, uint8_t node) {
-    const struct third_party_service *s = third_party_service_of(c->target->file, node);
+    const struct third_party_service *s = third_party_service_of(c->target->file, node_of_pod(c, node));
     return s && s->stop_grace_ns;
 }
 

@@ -20,8 +20,10 @@
 #include "nemesis/switch/endpoints.h"
 
 static char *layer_path(const struct host *h, uint8_t node, uint8_t container, const char *part) {
-    const char *folder = h->layout.nodes[node].folder;
-    return container ? xformat("%s.layer%u%s", folder, container, part) : xformat("%s.layer%s", folder, part);
+    char *own = host_slot_path(h, node);
+    char *path = container ? xformat("%s.layer%u%s", own, container, part) : xformat("%s.layer%s", own, part);
+    free(own);
+    return path;
 }
 
 static void remove_memory(char *path) { /* frees the path */
@@ -121,8 +123,8 @@ static int choose_user(struct host *h, uint8_t node, const struct host_program *
     struct image_user user = {0};
     const char *name = p->container.user || !p->image ? p->container.user : json_text_at(p->image->config, "User");
     if (name && image_find_user(p->image, name, &user, e)) return -1;
-    if (!user.uid && !p->container.user && target_of_node(h->user.target, node)->runs_as_nobody)
-        user.uid = user.gid = USER_NOBODY;
+    const struct target *t = target_of_node(h->user.target, node_of_slot(h->user.slots, node));
+    if (!user.uid && !p->container.user && t->runs_as_nobody) user.uid = user.gid = USER_NOBODY;
     struct user_groups groups = {0};
     if (choose_groups(p, &user, &groups, e)) return -1;
     confinement_run_as(c->confinement, (struct user_ids){user.uid, user.gid});
@@ -197,6 +199,7 @@ const struct host_container *host_use_container(struct host *h, uint8_t node, co
 int host_rename(struct host *h, uint8_t node, const char *name, struct error *e) {
     if (strlen(name) > HOST_NAME_MAX)
         return error_set(e, "the host name %s has more than %d bytes; choose a shorter one", name, HOST_NAME_MAX);
+    node = slot_of_pod(h->user.slots, node);
     struct confinement *c = h->confinement[node];
     confinement_rename(c, name);
     if (h->dynamic_names) {

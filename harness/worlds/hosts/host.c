@@ -30,10 +30,12 @@ void host_init(struct host *h, const struct host_ops *ops, const struct host_use
     *h = (struct host){
         .ops = ops, .files = &local_files, .user = *user, .layout = {user->config->nodes, user->config->spares}};
     h->layout.round_trip_ns = 2 * farthest_node_ns(user->config);
-    bool may_change = user->config->needs & FAULT_DYNAMIC_NAMES || has_routes(user->target->names);
+    bool may_change = user->config->needs & FAULT_DYNAMIC_NAMES || has_routes(user->target->names) || user->slots;
     if (may_change && user->target->file && !user->config->hosts.names)
         h->dynamic_names = host_names_dynamic_copy(user->target->names, user->config->nodes);
     h->layout.names = h->dynamic_names ? h->dynamic_names : user->target->names;
+    for (struct host_node *n = h->node; n < h->node + NODES_MAX; n++) n->log = n->own_logs;
+    if (user->slots) host_add_slots(h);
     programs_init(&h->programs);
     if (user->target->third_party && user->config->output.folder) h->libraries = json_object();
     if (!user->target->takes_timeouts || !user->config->timeouts_given) return;

@@ -46,6 +46,9 @@ struct host_user { /* the run that a host serves; the host owns none of these */
     /* Reports the crash of a program's descendant. A host that sees stacks also reports that of the program itself,
      * before its exit. May be NULL. */
     void (*on_crash)(void *ctx, uint8_t node, uint8_t program, const struct process_crash *crash);
+    /* NULL unless pods have extra slots. The host's operations then take the numbers of pods, but its own members and
+     * these callbacks count in slots. */
+    const struct pod_slots *slots;
 };
 
 struct host_program {
@@ -189,9 +192,9 @@ struct host {
             struct sealed_log *sealed; /* NULL unless host_seal_log has replaced `fd` */
             struct log_mask *mask;     /* NULL unless there are secrets */
             off_t tail_bytes; /* if not 0, only so many last bytes are kept, and the file has a hole before them */
-        } log[PROGRAMS_MAX];
-        struct filesystem *filesystem; /* the node's disk; NULL if it is a plain folder */
-        uint64_t start_ns;             /* when to start the node for the first time */
+        } own_logs[PROGRAMS_MAX], *log; /* `log` points to these, or for an extra slot to those of its node */
+        struct filesystem *filesystem;  /* the node's disk; NULL if it is a plain folder */
+        uint64_t start_ns;              /* when to start the node for the first time */
         struct opened_file {
             char *path; /* owned */
             uint8_t container;
@@ -213,6 +216,7 @@ struct host {
     struct uv_loop_s *loop;   /* NULL in simulated time, like the switch */
     struct net_switch *net_switch;
     struct prng client_prng;
+    struct host_slots *slot_state; /* NULL unless user.slots is set */
 };
 
 /* Creates a host, or returns NULL and sets e. Call it only after namespaces_enter. */
@@ -280,6 +284,15 @@ void log_mask_keep_replaced(struct log_mask *m); /* from now on, for log_mask_re
 /* Returns the line at this offset as the program printed it. Lines must come in order, and each only once. */
 struct bytes log_mask_restore(struct log_mask *m, off_t offset, struct bytes line, struct buffer *copy);
 void log_mask_free(struct log_mask *m);
+
+/* pod_slots.c */
+void host_add_slots(struct host *h); /* for host_init */
+/* Gives an extra slot the folder of its node. Returns false for any other slot, which needs its own. */
+bool host_shares_folder(struct host *h, uint8_t slot);
+/* Returns the start of the paths beside that folder which only this slot uses. The caller frees it. */
+char *host_slot_path(const struct host *h, uint8_t slot);
+bool host_pod_keeps_data(const struct host *h, uint8_t node); /* in a volume that its next pod would write to, too */
+void host_free_names(struct host *h);                         /* the last step of host_ops.free */
 
 /* log_pipe.c */
 int host_log_pipe(struct host_log *log, struct error *e); /* returns a descriptor that leads to the log, or -1 */

@@ -37,7 +37,7 @@ static int erase_node(struct host *h, uint8_t node, struct error *e) {
         return error_set(e, "cannot empty the directory %s: %s", folder, strerror(errno));
     }
     if (make_data_folder(h, node, e)) return -1;
-    return h->confinement[node] ? host_reboot(h, node, false, e) : 0;
+    return h->confinement[node] ? host_reboot(h, slot_of_pod(h->user.slots, node), false, e) : 0;
 }
 
 static json_t *describe_loss(const struct file_loss *l) {
@@ -79,7 +79,7 @@ static int lose_power(struct host *h, uint8_t node, const struct disk_request *r
                               "writes_lost", (json_int_t)l->writes_lost, "writes_torn", (json_int_t)l->writes_torn);
         world_sample_json(h->user.world, world_now_ns(h->user.world), SAMPLE_LOSS, node, o);
     }
-    return host_reboot(h, node, true, e) ? -1 : missed && r->node_runs;
+    return host_reboot(h, slot_of_pod(h->user.slots, node), true, e) ? -1 : missed && r->node_runs;
 }
 
 static void sync_disk(struct filesystem *disk) {
@@ -91,8 +91,8 @@ static void sync_disk(struct filesystem *disk) {
 static int request_disk(struct host *h, uint8_t node, struct disk_request request, struct error *e) {
     struct filesystem *f = h->node[node].filesystem;
     if (request.kind == DISK_ERASE) return erase_node(h, node, e);
-    if (request.kind == DISK_REBOOT) return host_reboot(h, node, false, e);
-    if (request.kind == DISK_INSPECT) host_inspect_node(h, node);
+    if (request.kind == DISK_REBOOT) return host_reboot(h, slot_of_pod(h->user.slots, node), false, e);
+    if (request.kind == DISK_INSPECT) host_inspect_node(h, slot_of_pod(h->user.slots, node));
     if (!f) return 0;
     if (request.kind == DISK_CONFIGURE) filesystem_configure(f, request.settings);
     if (request.kind == DISK_WRITE_BACK) filesystem_writeback_tick(f);

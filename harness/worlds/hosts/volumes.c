@@ -22,7 +22,9 @@ char *arena_take(struct arena *memory, char *text) {
 }
 
 char *sandbox_path(const struct host *h, uint8_t node, const char *part) {
-    return xformat("%s.sandbox%s", h->layout.nodes[node].folder, part);
+    char *own = host_slot_path(h, node), *path = xformat("%s.sandbox%s", own, part);
+    free(own);
+    return path;
 }
 
 static int order_entries(const FTSENT **a, const FTSENT **b) {
@@ -221,6 +223,7 @@ static int find_handed_on(const struct host *h, const struct container_mount *m,
 static void name_for_faults(const struct host *h, uint8_t node, const struct confinement_mount *m, const char *given) {
     const char *folder = h->layout.nodes[node].folder;
     size_t size = strlen(folder);
+    node = node_of_slot(h->user.slots, node);
     if (!h->node[node].filesystem || !m->source || strncmp(m->source, folder, size) || m->source[size] != '/') return;
     char *normal = path_normalize(given);
     filesystem_add_view(h->node[node].filesystem, m->source + size + 1, m->target);

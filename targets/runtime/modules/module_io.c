@@ -37,17 +37,17 @@ uint8_t state_node_at(const struct state *s, struct bytes host) {
     if (routed.route && routed.nodes & route_serving(names, routed.route))
         routed.nodes &= route_serving(names, routed.route);
     uint32_t named = routed.route ? routed.nodes : host_names_find(names, host), address = 0;
-    if (named) return (uint8_t)__builtin_ctz(named);
+    if (named) return node_of_slot(host_names_slots(names), (uint32_t)__builtin_ctz(named));
 
     char text[INET_ADDRSTRLEN] = "";
     if (host.size < sizeof text) inet_pton(AF_INET, memcpy(text, host.data, host.size), &address);
     for (uint8_t node = 0; s->cluster && node < s->cluster->size; node++) {
-        if (names && host_names_has_address(names, node, address)) return node;
+        if (names && host_names_has_address(names, node, address)) return node_of_slot(names->slots, node);
         char name[8];
         snprintf(name, sizeof name, "n%u", node + 1u);
         if (bytes_equal(host, bytes_str(third_party_address(s->cluster, node).text)) ||
             bytes_equal(host, bytes_str(name)))
-            return node;
+            return node_of_slot(host_names_slots(names), node);
     }
     return NODE_NONE;
 }

@@ -218,7 +218,9 @@ static int process_run(lua_State *L) {
     struct process_options o = {.node = NODE_NONE};
     struct schema_reader reader = argument_reader(L, "options");
     uint64_t deadline_ns = options_take(L, 2, option_fields, &o);
-    if (o.program && (o.node == NODE_NONE || !third_party_pod(state_of(L)->target, o.node)))
+    uint8_t node =
+        o.node == NODE_NONE ? NODE_NONE : node_of_slot(host_names_slots(state_of(L)->cluster->names), o.node);
+    if (o.program && !third_party_pod(state_of(L)->target, node))
         schema_fail(&reader, "program", "program needs the option node, with a node that is a pod");
     const char *const *env = join_variables(&reader, o.env, o.env_count);
     struct child_process *r =

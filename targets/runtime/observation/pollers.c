@@ -376,7 +376,7 @@ static void *poller_main(void *ctx) {
 void third_party_poll(struct third_party_pool *p, uint64_t period_ns) {
     for (uint32_t i = 0; i < p->pollers_count; i++) {
         struct poller *po = &p->pollers[i];
-        bool needed = i < p->cluster.size ? i < p->cluster.size - p->cluster.twins
+        bool needed = i < p->cluster.size ? i < third_party_places(&p->cluster) - p->cluster.twins
                                           : names_leaders(p->target) || third_party_has(p->target, "setup");
         if (po->started) continue;
         po->period_ns = period_ns;

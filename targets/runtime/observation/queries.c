@@ -153,7 +153,7 @@ static void read_place(const struct schema_reader *r, void *out) {
     *place = to_node(r->L);
     const char *text = luaL_tolstring(r->L, -1, NULL);
     for (uint8_t i = 0; i < c->size && *place == NODE_NONE; i++)
-        if (strcmp(text, third_party_address(c, i).text) == 0) *place = i;
+        if (strcmp(text, third_party_address(c, i).text) == 0) *place = node_of_slot(host_names_slots(c->names), i);
     if (*place == NODE_NONE)
         schema_fail(r, r->field, "`node` must be the number or the address of a node, not '%s'", text);
 }

@@ -170,7 +170,7 @@ struct scrapers *scrapers_start(const struct third_party_target *t, const struct
     struct scrapers *all = xmalloc(sizeof *all);
     *all = (struct scrapers){t, c, request, start_ns, eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
     pthread_mutex_init(&all->lock, NULL);
-    for (uint8_t node = 0; node < c->size; node++) {
+    for (uint8_t node = 0; node < third_party_places(c); node++) {
         struct scraper *s = &all->of_node[node];
         *s = (struct scraper){all, node};
         if (c->io)

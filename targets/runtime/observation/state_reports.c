@@ -75,7 +75,7 @@ static bool read_node(const struct report_reader *r, const char *field, uint8_t 
         struct address_text address = third_party_address(r->cluster, node);
         bool has_address = size == strlen(address.text) && memcmp(text, address.text, size) == 0;
         if (node != numbered && strcmp(text, services_node_name(r->services, node).text) != 0 && !has_address) continue;
-        *out = node;
+        *out = node_of_slot(host_names_slots(r->cluster->names), node);
         return true;
     }
     ignore(r, field, "is not the number, name or address of a node");

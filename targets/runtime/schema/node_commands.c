@@ -496,7 +496,7 @@ static int read_command(lua_State *L) {
 
 static int get_command(struct third_party_target *t, const struct third_party_cluster *c, const char *function,
                        uint32_t node, struct third_party_command *out, struct error *e) {
-    assert(node < c->size && c->size <= MEMBERS_MAX);
+    assert(node < c->size && node < MEMBERS_MAX);
     *out = (struct third_party_command){0};
     if (state_run(t, c, NULL, read_command, &(struct command_query){function, node, out, true}, e) == 0) return 0;
     third_party_command_free(out);

@@ -111,6 +111,7 @@ const struct host_names *third_party_host_names(const struct third_party_target 
 
 struct address_text third_party_address(const struct third_party_cluster *c, uint32_t node) {
     struct address_text first;
+    node = slot_of_pod(host_names_slots(c->names), node);
     if (host_names_moves(c->names)) return address_text_of(host_names_address(c->names, node, 0));
     snprintf(first.text, sizeof first.text, "%.15s", c->nodes[node].address);
     return first;

@@ -183,6 +183,13 @@ uint32_t third_party_containers_max(const struct third_party_target *t) {
     return most;
 }
 
+uint32_t third_party_replaced_at_once(const struct third_party_target *t) {
+    uint32_t nodes = 0;
+    for (size_t i = 0; third_party_service(t, i); i++)
+        if (third_party_service(t, i)->pod.owner == OWNER_REPLICA_SET) nodes |= t->services.list[i].nodes;
+    return nodes;
+}
+
 bool third_party_has_pods(const struct third_party_target *t) {
     return third_party_containers_max(t) > 0;
 }

@@ -621,6 +621,7 @@ uint8_t peer_numbered(const struct services *all, uint32_t size, uint32_t node, 
 
 void services_push_item(lua_State *L, uint32_t node) {
     const struct services *all = &state_of(L)->target->services;
+    if (state_of(L)->cluster) node = node_of_slot(host_names_slots(state_of(L)->cluster->names), node);
     lua_getfield(L, LUA_REGISTRYINDEX, LIST_KEY);
     lua_rawgeti(L, -1, service_of_node(all, node) - all->list + 1);
     lua_remove(L, -2);

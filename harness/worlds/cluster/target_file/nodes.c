@@ -56,6 +56,7 @@ static int open_host(struct cluster *c, host_maker *make_host, struct error *e) 
         return error_set(e, "only bundled targets can be recorded; remove --record for %s", t->spec);
     if (third_party_divide(t->file, founders_count(c), &c->parts, e)) return -1;
     c->world.not_serving = first_nodes(services_size(&c->parts)) & ~services_serving_nodes(&c->parts);
+    c->world.not_serving |= extra_slots(c->world.slots);
     return prepare_and_open_host(c, make_host, e);
 }
 

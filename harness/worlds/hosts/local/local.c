@@ -195,7 +195,7 @@ static void free_host(struct host *h) {
     while (uv_run(&l->loop, UV_RUN_NOWAIT)) continue;
     uv_loop_close(&l->loop);
     network_free(&l->network); /* the loop may have handled a last connection */
-    free(h->dynamic_names);
+    host_free_names(h);
     published_free(l->published);
     if (l->timer_fd >= 0) close(l->timer_fd);
     heap_free(&l->timers);
@@ -279,7 +279,7 @@ static int local_spawn(struct host *h, uint8_t node, const struct host_program *
                                 .shares = !is_alone,
                                 .patch_clock = l->has_clock,
                                 .watch_syncs = l->has_syncs,
-                                .filesystem = h->node[node].filesystem,
+                                .filesystem = h->node[node_of_slot(h->user.slots, node)].filesystem,
                                 .on_exec = l->has_syncs ? record_program : NULL,
                                 .ctx = &h->programs};
     struct local_program *started = &l->node[node].program[p->program];
@@ -428,6 +428,7 @@ static int local_prepare_node(struct local *l, uint8_t node, struct error *e) {
     const char *folder = l->config->output.folder;
     l->node[node] = (struct local_node){.local = l, .id = node};
     memcpy(place->address, l->network.address[node], sizeof l->network.address[node]);
+    if (host_shares_folder(h, node)) return 0;
     if ((size_t)snprintf(place->folder, sizeof place->folder, "%s/%s/data", folder, node_name(node).text) >=
         sizeof place->folder)
         return error_set(e, "the path %s is too long; choose a shorter one with --out", folder);

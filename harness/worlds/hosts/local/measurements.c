@@ -13,7 +13,7 @@
 static_assert(LATE_WINDOW_NS == SWITCH_WINDOW_NS, "the switch and the history count in the same windows");
 
 static json_t *endpoint_name(const struct local *l, uint8_t endpoint) {
-    if (endpoint < l->nodes) return json_string(node_name(endpoint).text);
+    if (endpoint < l->nodes) return json_string(node_slot_name(endpoint).text);
     const struct regions *r = &l->config->regions;
     return r->count ? json_sprintf("clients %s", r->name[endpoint - l->nodes]) : json_string("clients");
 }

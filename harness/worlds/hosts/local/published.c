@@ -108,7 +108,8 @@ static void on_connection(uv_stream_t *stream, int status) {
         s->relay = r;
     }
 
-    struct sockaddr_in to = network_address(l->all->network, l->port->node, l->port->inner);
+    uint8_t slot = slot_of_pod(host_names_slots(l->all->network->names), l->port->node);
+    struct sockaddr_in to = network_address(l->all->network, slot, l->port->inner);
     if (uv_accept(stream, stream_of(r->sides)) ||
         uv_tcp_connect(&r->connect, &r->sides[1].socket, (struct sockaddr *)&to, on_connected))
         close_relay(r);

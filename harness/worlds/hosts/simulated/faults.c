@@ -259,7 +259,7 @@ bool simulated_apply_condition(struct host *h, uint8_t node, enum fault_kind kin
 
 static struct filesystem *disk_of_node(void *ctx, uint8_t node) {
     const struct simulated *s = ctx;
-    return node < s->nodes ? s->host.node[node].filesystem : NULL;
+    return node < s->nodes ? s->host.node[node_of_slot(s->host.user.slots, node)].filesystem : NULL;
 }
 
 /* Returns how long a sync takes. The delay of slow reads and writes is added to it, as in the protocol simulator. */

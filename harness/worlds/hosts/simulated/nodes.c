@@ -173,6 +173,7 @@ int nodes_make(struct simulated *s, struct error *e) {
         struct third_party_node *place = &h->layout.nodes[i];
         struct in_addr address = {host_names_address(h->user.target->names, i, 0)};
         inet_ntop(AF_INET, &address, place->address, sizeof place->address);
+        if (host_shares_folder(h, i)) continue;
         snprintf(place->folder, sizeof place->folder, SIMULATED_FOLDER "/n%u", i + 1u);
         snprintf(place->disk, sizeof place->disk, SIMULATED_FOLDER "/devices/disk%u", i + 1u);
         if (host_make_folder(place->folder, e) || host_make_folder(place->disk, e) ||
@@ -214,7 +215,8 @@ static void save_disk(const struct simulated *s, uint8_t node) {
 
 void nodes_close(struct simulated *s) {
     host_close_nodes(&s->host, SIMULATED_FOLDER "/");
-    for (uint8_t i = 0; i < s->nodes && s->mounted && s->config->output.disks_folder; i++) save_disk(s, i);
+    for (uint8_t i = 0; i < s->nodes && s->mounted && s->config->output.disks_folder; i++)
+        if (!is_extra_slot(s->host.user.slots, i)) save_disk(s, i);
     if (s->mounted) umount2(SIMULATED_FOLDER, MNT_DETACH);
 }
 

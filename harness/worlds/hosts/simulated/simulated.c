@@ -125,6 +125,7 @@ static void run_until(struct host *h, uint64_t until_ns, const bool *stop) {
     flush_logs(s);
     w->activity.events = kernel_events_count(s->kernel);
     kernel_turns(s->kernel, w->activity.turns, NODES_MAX);
+    EACH_PLACE(slot, extra_slots(w->slots)) w->activity.turns[w->slots->node[slot]] += w->activity.turns[slot];
     w->activity.trace_hash = kernel_hash(s->kernel);
     w->caveats.halted |= kernel_has_halted(s->kernel);
 }
@@ -257,12 +258,12 @@ static void free_host(struct host *h) {
     flush_logs(s);
     for (uint8_t i = 0; i < s->nodes && s->config->output.disks_folder; i++)
         for (const struct host_log *log = h->node[i].log; log < h->node[i].log + PROGRAMS_MAX; log++)
-            if (log->path) save_replay_log(s, i, log->path);
+            if (log->path && !is_extra_slot(h->user.slots, i)) save_replay_log(s, i, log->path);
     programs_subtract(&s->host.programs, &s->written);
     programs_free(&s->written);
     nodes_close(s);
     conditions_end(s);
-    free(h->dynamic_names);
+    host_free_names(h);
     free(s);
 }
 
@@ -337,7 +338,8 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
                                .compute_limit_ns = user->target->compute_limit_ns,
                                .interrupts = observers->interrupts,
                                .coverage = observers->coverage,
-                               .uncovered = services_third_party_code(&user->target->services),
+                               .uncovered =
+                                   with_extra_slots(user->slots, services_third_party_code(&user->target->services)),
                                .folder = SIMULATED_FOLDER "/devices",
                                .events = &s->events};
     bool failed = channels_open(s, e) || (c->output.pcap && !(o.capture = s->capture = world_capture_new(c, e)));

@@ -122,7 +122,7 @@ static int open_folder(const struct search *s, const char *path) {
 
 static void share_folder(const struct search *s, const char *path) {
     const struct host *h = s->c->host;
-    EACH_PLACE(place, s->nodes ? s->nodes : 1u << h->layout.size) {
+    EACH_PLACE(place, s->nodes ? with_extra_slots(h->user.slots, s->nodes) : 1u << h->layout.size) {
         confinement_share(h->confinement[place], path);
         if (s->has_image) confinement_provide(h->confinement[place], path, false);
     }

@@ -29,8 +29,8 @@ static const char *value_in(const char *const *env, const char *name_and_sign, c
 /* pytest writes a JUnit file only on request. Later options win, so those of the user come last. */
 static const char *pytest_options(struct cluster *c, const struct test_slot *slot) {
     static const char name[] = "PYTEST_ADDOPTS=";
-    const struct host_container *container =
-        slot->execution.node == NODE_NONE ? NULL : c->host->node[slot->execution.node].containers[0];
+    uint8_t place = slot_of_pod(c->world.slots, slot->execution.node);
+    const struct host_container *container = place == NODE_NONE ? NULL : c->host->node[place].containers[0];
     const char *given = container ? value_in(container->env, name, value_in(container->image_env, name, "")) : "";
     return tests_text(c, "%s--junitxml=$ANTITHESIS_OUTPUT_DIR/pytest.xml %s%s", name,
                       slot->command->directory ? "-o cache_dir=/tmp/.pytest_cache " : "",
@@ -204,7 +204,8 @@ void test_kill(struct cluster *c, struct test_slot *slot, enum test_end end) {
 /* In real time, the exit of a pod's command is reported only after harrow has reaped the test commands beside it. */
 static bool has_lost_node(struct cluster *c, uint8_t node) {
     if (node == NODE_NONE) return false;
-    return !runs_wholly(c, node) || (c->host->real_time && confinement_init_has_ended(c->host->confinement[node]));
+    struct confinement *place = c->host->confinement[slot_of_pod(c->world.slots, node)];
+    return !runs_wholly(c, node) || (c->host->real_time && confinement_init_has_ended(place));
 }
 
 /* The kill of a node may reach a command's child first, and the command may then exit with any status. */

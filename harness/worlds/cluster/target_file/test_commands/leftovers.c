@@ -27,7 +27,7 @@ int test_make_folder(struct cluster *c, struct test_slot *slot, struct error *e)
     chmod(parent, 0755); /* the command may run as another user */
     chmod(slot->folder, 0777);
     if (slot->execution.node != NODE_NONE && node_service(c, slot->execution.node)->image)
-        confinement_provide(c->host->confinement[slot->execution.node], parent, true);
+        confinement_provide(c->host->confinement[slot_of_pod(c->world.slots, slot->execution.node)], parent, true);
     return 0;
 }
 

@@ -134,7 +134,7 @@ static void read_reports(struct reading *r, int folder, const char *pattern) {
  * verdict depends on it, and if the wait is short enough to start a command. */
 static void read_own_reports(struct reading *r, const char *pattern) {
     const struct host *h = r->c->host;
-    uint8_t node = r->slot->execution.node;
+    uint8_t node = slot_of_pod(r->c->world.slots, r->slot->execution.node);
     const char *directory = r->slot->command->directory;
     if (!directory) directory = node == NODE_NONE ? "/tmp" : h->node[node].containers[0]->directory;
     uint64_t delay_ns = node != NODE_NONE && h->real_time ? faults_on_node(&r->c->faults, node).disk.io_delay_ns : 0;
