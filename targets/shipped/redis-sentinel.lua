@@ -43,11 +43,20 @@ local function call(client, convert, ...)
   return retry("READONLY")
 end
 
--- In Kubernetes, a server often announces a host name or the address of a Service. Its run id then identifies it.
-local function is_named_by(primary, cluster, node)
-  if not primary.ip then return true end
-  if common.id_at(cluster.nodes, primary.ip) then return primary.ip == node.address end
-  return primary.runid == (ask(node, port, "INFO", "server") or ""):match("run_id:(%x+)")
+local function run_id_at(address)
+  return (ask({ address = address }, port, "INFO", "server") or ""):match("run_id:%x+")
+end
+
+-- Returns the id of the node that announces an address, or nil. In Kubernetes, that is often a host name or the address
+-- of a Service of its own. The node is then the one whose server has the same run id.
+local announcers = {}
+local function announcer_of(cluster, address)
+  announcers[address] = common.id_at(cluster.nodes, address) or announcers[address]
+  local wanted = not announcers[address] and run_id_at(address)
+  for _, node in ipairs(wanted and cluster.nodes or {}) do
+    if run_id_at(node.address) == wanted then announcers[address] = node.id end
+  end
+  return announcers[address]
 end
 
 local function done() return ok(nil) end
@@ -116,8 +125,8 @@ return {
     local text, primary = ask(node, port, "INFO", "replication"), primary_of(node)
     if not text then return nil end
     local follows = text:match("master_host:(%S+)") or node.address
-    return { role = follows == node.address and is_named_by(primary, cluster, node) and "leader" or "follower",
-      leader = common.id_at(cluster.nodes, follows),
+    local leads = follows == node.address and (not primary.ip or announcer_of(cluster, primary.ip) == node.id)
+    return { role = leads and "leader" or "follower", leader = announcer_of(cluster, follows),
       term = tonumber(primary["config-epoch"] or 0), applied = tonumber(text:match("master_repl_offset:(%d+)")) }
   end,
 

@@ -123,6 +123,7 @@ struct node {
     uint32_t programs, runs; /* masks of the programs that it has, and of those that run */
     struct program_state program[PROGRAMS_MAX];
     bool completed;            /* it was a job, and has done its work; it counts as up, and never starts again */
+    bool has_been_down;        /* after it had run, as when an init container has ended */
     bool failed_to_start;      /* a program ended before the run began, and will not be restarted */
     bool has_crashed;          /* at its last exit; see exit_may_be_bug */
     bool exited_with_0;        /* at the last exit */

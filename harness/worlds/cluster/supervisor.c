@@ -203,7 +203,7 @@ static int start_program(struct cluster *c, uint8_t node, uint8_t program, struc
         return -1;
     }
     if (!(n->programs >> program & 1)) return 0; /* the node has named programs instead */
-    if (c->start_ns && !n->runs) record_node_state(c, node, SAMPLE_NODE_UP, NULL);
+    if ((c->start_ns || n->has_been_down) && !n->runs) record_node_state(c, node, SAMPLE_NODE_UP, NULL);
     if (n->target && !n->runs)
         world_log(&c->world, node, "starts with %s", n->target->spec + strlen(c->target->spec) + 1);
     n->runs |= 1u << program;
@@ -281,6 +281,7 @@ static void mark_stopped(struct cluster *c, uint8_t node, uint8_t program, const
 
     c->node[node].stalls_when_down = c->world.activity.disks.last[node].syncs_stalled;
     if (c->driver->stopped) c->driver->stopped(c, node);
+    c->node[node].has_been_down = true;
     record_node_state(c, node, SAMPLE_NODE_DOWN, cause);
 }
 

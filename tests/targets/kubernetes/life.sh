@@ -150,6 +150,8 @@ sidecars() {
     go e.yaml --set after=1 --time 4
     expect_saw "containers start and stop in the kubelet's order" \
         "^0 ${start}watch stops\|web stops\|proxy stops\|$start$"
+    expect_says "the end of an init container does not leave the pod down" \
+        "$(sqlite3 store/harrow.db "SELECT min(start_s) >= 1 FROM v_roles WHERE role = 'down' AND end_s > 0")" '^1$'
     [ "$world" = local ] || { run replay last && expect_said "and the run replays" 0 same; }
 
     for name in web watch proxy; do
