@@ -97,9 +97,9 @@ local container = object({
 }, "resizePolicy stdinOnce terminationMessagePath terminationMessagePolicy tty")
 
 local new_volume = refused("each run begins with an empty volume")
-local claim = object({ dataSource = new_volume, dataSourceRef = new_volume,
+local claim = object({ accessModes = list(text), dataSource = new_volume, dataSourceRef = new_volume,
   volumeMode = refused("a node has no block devices", "Filesystem") },
-  "accessModes resources selector storageClassName volumeAttributesClassName volumeName")
+  "resources selector storageClassName volumeAttributesClassName volumeName")
 
 local items = list(object { key = required(text), path = required(text), mode = number() })
 local pod_items = list(object { path = required(text), mode = number(), fieldRef = field_ref,

@@ -198,6 +198,9 @@ for _, workload in ipairs(workloads) do
   for _, container in ipairs(workload.containers) do
     workload.nodes[container] = containers.describe(workload, container)
   end
+  -- Such a claim is attached to one machine at a time, so the new pod cannot start until the old one is gone.
+  local pod = workload.fields.pod
+  if workload.holds_claim and pod.owner == OWNERS.ReplicaSet then pod.owner = OWNERS.DaemonSet end
 end
 order_hooks(workloads)
 findings.stop_if_refused() -- before the images, which may take minutes to fetch

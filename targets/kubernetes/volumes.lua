@@ -57,6 +57,8 @@ local function use_claim(workload, reference, writes)
   if not claim then
     return values.refuse(reference, "claimName", "the manifests have no PersistentVolumeClaim %s", reference.claimName)
   end
+  local modes = table.concat(claim.spec and claim.spec.accessModes or {}, " ")
+  workload.holds_claim = workload.holds_claim or writes and not modes:find("ReadWriteMany")
   local use = claims[claim] or { pods = 0 }
   if not use[workload] then use.pods, use[workload] = use.pods + workload.count, true end
   claims[claim], use.writes = use, use.writes or writes

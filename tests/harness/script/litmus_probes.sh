@@ -144,7 +144,7 @@ argo() {
     local slow='{ name: slow, template: chaos,
         arguments: { parameters: [{ name: fault, value: pod-network-latency }] } }'
     workflow "[${step[0]}], [${step[1]}], [${step[2]}], [$slow, ${step[1]}], [${step[3]}]" >e.yaml
-    gives 'process.kill.*rest = 7 .*parallel = true.*by = 0.123.*process.kill.*e.yaml:31: name: harrow assumes'
+    gives 'terminate.*rest = 7 .*parallel = true.*by = 0.123.*terminate.*e.yaml:31: name: harrow assumes'
     expect_same "installing and cleaning up are not owed" 0 "$(grep -c omitted out.txt)"
     workflow "[${step[1]}, ${step[4]}]" >e.yaml && gives 'omitted.*the step load.*without=load'
     sed -i 's/parameters.app /parameters.ap /' e.yaml && refused 'parameters.ap}} has no value'
@@ -152,7 +152,7 @@ argo() {
     workflow '[{ name: a, template: all }]' >e.yaml && refused 'contains itself'
     workflow "[${step[1]}]" | sed -e 's/^kind: /&Cron/' -e 's/^ /   /' \
         -e 's/^spec:/&\n  schedule: "*\/2 * * * *"\n  workflowSpec:/' >e.yaml
-    gives 'every = 120.*process.kill'
+    gives 'every = 120.*process.terminate'
 }
 
 requests() {

@@ -68,7 +68,7 @@ static void more_arguments_than_a_fault_takes(void **state) {
         {"\nlocal p = process.kill('leader', {}, 3)",
          "test.lua:2: process.kill: too many arguments; write process.kill(who, options)"},
         {"\nlocal p = process.kill('leader', 3)",
-         "test.lua:2: process.kill: options need names; there are: delete, drop_names, program"},
+         "test.lua:2: process.kill: options need names; there are: delete, drop_names, idle, program"},
         {"\nlocal n = network.loss({ p = 0.1 }, 'leader')",
          "test.lua:2: network.loss: too many arguments; write network.loss(options)"},
         {"\nlocal p = partition.ring({}, 3)",

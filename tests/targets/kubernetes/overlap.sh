@@ -135,5 +135,8 @@ echo 'x-harrow: { allowed_failures: ["nothing may fail"] }' >app.harrow.yaml
 echo '{ apiVersion: chaos-mesh.org/v1alpha1, kind: PodChaos, metadata: { name: evict },
   spec: { mode: one, selector: { labelSelectors: { app: web } }, action: pod-kill, gracePeriod: 4 } }' >evict.yaml
 run run evict.yaml --target app.yaml --seed 1 --time 14 --no-report
-expect_run "an outage is not blamed on a pod that had to wait for its claim" 2 'had to wait.*same persistent volume'
+expect_run "a claim for one machine makes the new pod wait, as under Kubernetes" 1 'Failed test'
+sed -i s/ReadWriteOnce/ReadWriteMany/ app.yaml
+run run evict.yaml --target app.yaml --seed 1 --time 14 --no-report
+expect_run "an outage is not blamed on a pod that only harrow made wait" 2 'had to wait.*same persistent volume'
 finish
