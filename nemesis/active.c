@@ -102,7 +102,8 @@ static int validate_spec(const struct faults *all, const struct fault_spec *spec
     bool hits_clients = spec->kind == FAULT_DNS && spec->of_clients;
     if (spec->kind != FAULT_LINK && ((spec->nodes == 0 && !hits_clients) || spec->nodes >> all->nodes))
         return error_set(e, "the fault must name at least one node, and only nodes from n1 to n%u", all->nodes);
-    if (spec->program[0] && ((spec->kind != FAULT_KILL && spec->kind != FAULT_PAUSE) || spec->kill.forever))
+    uint32_t of_programs = 1u << FAULT_KILL | 1u << FAULT_PAUSE | 1u << FAULT_SLOW | 1u << FAULT_CLOCK;
+    if (spec->program[0] && (!(of_programs >> spec->kind & 1) || spec->kill.forever || spec->clock.drift_ppm))
         return error_set(e, "this fault hits whole nodes, so it cannot name a program");
     if (spec->program[0] && !all->ops->check_program)
         return error_set(e, "the nodes of this target have no named programs; remove program = \"%s\"", spec->program);

@@ -11,21 +11,23 @@ local function seconds_text(spec) return string.format("%+.3f s", spec.offset) e
 --| Sets the wall clock of nodes forward or back. The clock jumps to the correct time when the fault ends.
 --| @arg who Who = "random" -- the nodes whose clock is wrong
 --| @option offset Range<seconds> = { -10, 10 } -- the time added to the clock, at most 31 years in either direction
+--| @options ProgramOptions
 --| @example clock.skew("leader", { offset = -5 })
 function clock.skew(who, options)
-  options = args.options_of("clock.skew", options, { offset = { -10, 10 } })
-  return lib.on_nodes("clock", "clock skew", who, options, seconds_text)
+  options = args.options_of("clock.skew", options, { offset = { -10, 10 }, program = args.none })
+  return lib.on_program("clock", "clock skew", who, options, { offset = options.offset }, seconds_text)
 end
 
 --| @function clock.jump(who?, options?) -> Fault
 --| Works like `clock.skew`, but with a much larger default offset.
 --| @arg who Who = "random" -- the nodes whose clock jumps
 --| @option by Range<seconds> = a minute to an hour, forward or back -- the time added to the wall clock
+--| @options ProgramOptions
 --| @example clock.jump("follower", { by = 3600 })
 function clock.jump(who, options)
-  options = args.options_of("clock.jump", options, { by = args.none })
+  options = args.options_of("clock.jump", options, { by = args.none, program = args.none })
   local function far() return uniform(60, 3600) * choose { -1, 1 } end
-  return lib.on_nodes("clock", "clock jump", who, { offset = options.by or far }, seconds_text)
+  return lib.on_program("clock", "clock jump", who, options, { offset = options.by or far }, seconds_text)
 end
 
 local function ppm_text(spec) return string.format("%+d ppm", spec.drift_ppm) end
@@ -86,15 +88,17 @@ end
 --| @arg who Who = "random" -- the nodes whose clock switches
 --| @option offset Range<seconds> = { -5, 5 } -- the time added to the clock while it is wrong
 --| @option period Range<seconds> = 0.5 -- the time between two switches, at least 0.01
+--| @options ProgramOptions
 --| @example clock.strobe("all", { offset = 2, period = 0.1 })
 function clock.strobe(who, options)
-  options = args.options_of("clock.strobe", options, { offset = { -5, 5 }, period = 0.5 })
+  options = args.options_of("clock.strobe", options, { offset = { -5, 5 }, period = 0.5, program = args.none })
   lib.check_who(who)
   return core.declare({
     name = "clock strobe",
     colour = core.colours.clock,
     start = function(cluster)
       local nodes = cluster:pick(who)
+      local hit = core.names(nodes) .. (options.program and " " .. tostring(options.program) or "")
       local state = { running = true }
       local offset = args.draw("clock.strobe: offset", options.offset)
       local period = args.draw("clock.strobe: period", options.period)
@@ -102,7 +106,8 @@ function clock.strobe(who, options)
       spawn(function(flicker)
         while state.running do
           local handle = flicker:inject { kind = "clock", name = "clock strobe", nodes = nodes, offset = offset,
-            detail = core.names(nodes) .. " " .. seconds_text { offset = offset }, colour = core.colours.clock }
+            detail = hit .. " " .. seconds_text { offset = offset }, colour = core.colours.clock,
+            program = options.program }
           sleep(period)
           flicker:lift(handle)
           sleep(period)

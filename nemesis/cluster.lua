@@ -374,13 +374,13 @@ local function on_nodes(kind, name, who, strengths, text, switches)
 end
 
 -- Like on_nodes, for a fault that hits only the program options.program, if that is given.
-local function on_program(kind, name, who, options, strengths)
+local function on_program(kind, name, who, options, strengths, text)
   if options.program ~= nil and (type(options.program) ~= "string" or options.program == "") then
     core.fail(name .. ": program must be the name of a program, as in { program = \"sentinel\" }")
   end
   local switches = { program = options.program, drop_names = options.drop_names, delete = options.delete,
     idle = options.idle }
-  local fault = on_nodes(kind, name, who, strengths or {}, nil, switches)
+  local fault = on_nodes(kind, name, who, strengths or {}, text, switches)
   return options.drop_names and core.declare(fault, nil, switches) or fault
 end
 

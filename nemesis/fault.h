@@ -275,6 +275,8 @@ struct node_condition { /* the combined effect of the active faults on one node;
     bool down, paused;
     const char *program;      /* for fault_ops.apply: the program that the fault names, or NULL */
     uint32_t paused_programs; /* for a host: mask of the programs that are paused, even if the node is not */
+    uint8_t program_slow_percent[PROGRAMS_MAX]; /* for a host: if not 0, it replaces slow_percent for that program */
+    int64_t program_offset_ns[PROGRAMS_MAX];    /* for a host: what that program adds to clock.wall_offset_ns */
 #define NODE_FIELD(kind, member, name, unit, ...) FAULT_TYPE_##unit member;
 #include "nemesis/faults.def"
     struct clock_condition clock;

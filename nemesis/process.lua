@@ -9,7 +9,7 @@ local process = {}
 local on_nodes, on_program = lib.on_nodes, lib.on_program
 
 --| @type ProgramOptions [faults/process-faults]
---| The option of process faults for nodes that run several programs, and for pods with several containers.
+--| The option of process and clock faults for nodes that run several programs, and for pods with several containers.
 --| @option program string = all programs -- affect only the program with this name on each node
 
 --| @type NameOptions
@@ -332,10 +332,11 @@ end
 --| Throttles the CPU of nodes.
 --| @arg who Who = "random" -- the nodes to slow down
 --| @option percent Range<percent> = 20 -- the percentage of CPU time that the nodes still get, from 1 to 99
+--| @options ProgramOptions
 --| @example process.slow("leader", { percent = 5 })
 function process.slow(who, options)
-  options = args.options_of("process.slow", options, { percent = 20 })
-  return on_nodes("slow", "slow process", who, {
+  options = args.options_of("process.slow", options, { percent = 20, program = args.none })
+  return on_program("slow", "slow process", who, options, {
     percent = args.draw_whole("process.slow: percent", options.percent) })
 end
 

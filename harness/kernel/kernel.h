@@ -161,6 +161,8 @@ void kernel_pause(struct kernel *k, uint8_t host, bool paused);
 void kernel_pause_programs(struct kernel *k, uint8_t host, uint32_t numbers); /* and resumes the others */
 void kernel_end_hanging_syncs(struct kernel *k, uint8_t host); /* those for which on_sync gave DISK_HANG_NS or more */
 void kernel_set_clock(struct kernel *k, uint8_t host, struct clock_condition c);
+/* The programs with each number add their own offset to the host's wall clock. */
+void kernel_set_program_offsets(struct kernel *k, uint8_t host, const int64_t offsets_ns[PROGRAMS_MAX]);
 void kernel_preempt(struct kernel *k, uint8_t host, struct preempt_condition c);
 struct fault_evidence kernel_preemptions(const struct kernel *k, uint8_t host); /* holds, and chances for one */
 bool kernel_has_debug_registers(void); /* without them, preemption must have `calls_only` */

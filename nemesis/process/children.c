@@ -126,7 +126,7 @@ void process_look_for_crashes(struct process *p) {
     struct children *all = &p->children;
     pthread_mutex_lock(&all->lock);
     for (size_t i = 0; i < all->count; i++) all->list[i].is_listed = false;
-    if (p->confinement) confinement_each_process(p->confinement, look_at, p);
+    if (p->confinement) confinement_each_visible(p->confinement, look_at, p);
 
     size_t kept = 0;
     for (size_t i = 0; i < all->count; i++) {

@@ -37,7 +37,7 @@ static const int kept_capabilities[] = {CAP_CHOWN,    CAP_DAC_OVERRIDE, CAP_FOWN
                                         CAP_IPC_LOCK, CAP_NET_RAW,      CAP_NET_BIND_SERVICE, CAP_SYS_CHROOT};
 
 /* Indexes of descriptors: the caller's PID namespace, and the guard's namespaces, root and working folder. If there is
- * an init, PIDS is its namespace. */
+ * an init or a pause container, PIDS is its namespace. */
 enum handle { OWN_PIDS, PIDS, IPC, HOST, MOUNTS, ROOT, FOLDER, HANDLES };
 
 struct guard_request {
@@ -69,9 +69,11 @@ struct confinement {
     int init;                  /* a pidfd, or -1 */
     dev_t guard_proc;          /* the device of the /proc that lists the guard; an init covers it with its own */
     struct confinement *first; /* the container of its pod with the number 0; may be itself */
-    struct confinement *containers[PROGRAMS_MAX]; /* this and the next two are used only in that one */
+    struct confinement *containers[PROGRAMS_MAX]; /* this and the next three are used only in that one */
     uint32_t sandbox_number;
-    int sandbox_ipc;      /* the IPC namespace of the views with that number, unless it is 0 */
+    int sandbox_ipc;           /* the IPC namespace of the views with that number, unless it is 0 */
+    struct confinement *pause; /* has their PID namespace if they share one; otherwise NULL */
+    bool shares_pids;
     pthread_mutex_t lock; /* protects the members below */
     int channel;
     struct guard_request *shown; /* what confinement_show has requested; a reboot requests it again */
@@ -79,6 +81,7 @@ struct confinement {
 };
 
 static void show_named_entries(struct confinement *c, const char *text, bool follow);
+static pid_t fork_inside(const struct confinement *c);
 
 /* Programs can read the command line of process 1, and harrow's must not change a run. If its last byte is not NUL,
  * Linux shows only its first word. */
@@ -182,6 +185,8 @@ static int join_sandbox(struct confinement *c, struct setup_result *r) {
     if (first->sandbox_number) close(first->sandbox_ipc);
     first->sandbox_number = c->view->sandbox_number;
     first->sandbox_ipc = ipc;
+    confinement_free(first->pause);
+    first->pause = NULL;
     return 0;
 }
 
@@ -203,8 +208,29 @@ const char *confinement_advice(int error) {
                              "kernel.apparmor_restrict_unprivileged_userns=0 or kernel.unprivileged_userns_clone=1)";
 }
 
+static int enter_files(const struct confinement *c) {
+    return setns(c->handles[MOUNTS], 0) || fchdir(c->handles[ROOT]) || chroot(".") ? -1 : fchdir(c->handles[FOLDER]);
+}
+
+/* A /proc lists the PID namespace of the process that has mounted it, so a helper in that namespace does it. */
+static int join_pause(struct confinement *c, struct error *e) {
+    struct confinement *first = c->first;
+    if (!first->pause) first->pause = confinement_new(&(struct confinement_options){"pause", "", first->network}, e);
+    if (!first->pause) return -1;
+    send_request(c, &(struct guard_request){.kind = GUARD_LEAVE_PROC});
+    await_guard(c);
+
+    c->shares_pids = dup3(first->pause->handles[PIDS], c->handles[PIDS], O_CLOEXEC) >= 0;
+    pid_t helper = c->shares_pids ? fork_inside(c) : -1;
+    if (helper == 0) _exit(enter_files(c) || mounts_make_proc(&(struct setup_result){0}) ? errno : 0);
+    int status = W_EXITCODE(errno, 0);
+    while (helper > 0 && waitpid(helper, &status, 0) < 0 && errno == EINTR) continue;
+    return status ? error_set(e, "cannot share the pod's process ids: %s", strerror(WEXITSTATUS(status))) : 0;
+}
+
 static void forget_guard(struct confinement *c) {
     c->guard = 0;
+    c->shares_pids = false;
     c->channel = c->init = -1;
     for (int i = 0; i < HANDLES; i++) c->handles[i] = -1;
 }
@@ -218,7 +244,7 @@ static int boot(struct confinement *c, struct error *e) {
     }
     for (size_t i = 0; i < c->shown_count; i++) send_request(c, &c->shown[i]);
     if (c->shown_count) await_guard(c);
-    return 0;
+    return c->view && c->view->shares_pids ? join_pause(c, e) : 0;
 }
 
 /* Closes the handles first, so that the namespaces end with the guard. */
@@ -319,6 +345,7 @@ void confinement_free(struct confinement *c) {
     for (size_t i = 1; i < PROGRAMS_MAX; i++) confinement_free(c->containers[i]);
     if (c->sandbox_number) close(c->sandbox_ipc);
     shut_down(c);
+    confinement_free(c->pause);
     free(c->shown);
     free(c->hosts);
     free(c->resolver_options);
@@ -533,11 +560,19 @@ void visit_numbered_folders(int parent, long first, folder_visitor *visit, void 
     closedir(d);
 }
 
-void confinement_each_process(const struct confinement *c, folder_visitor *visit, void *ctx) {
+void confinement_each_visible(const struct confinement *c, folder_visitor *visit, void *ctx) {
     struct stat st;
     int proc = confinement_open_folder(c, "/proc");
-    bool lists_guard = proc < 0 || fstat(proc, &st) || st.st_dev == c->guard_proc;
+    bool lists_guard = proc < 0 || c->shares_pids || fstat(proc, &st) || st.st_dev == c->guard_proc;
     visit_numbered_folders(proc, lists_guard ? 2 : 1, visit, ctx);
+}
+
+int confinement_family(const struct confinement *c) {
+    return c->shares_pids ? c->handles[HOST] : -1;
+}
+
+void confinement_each_process(const struct confinement *c, folder_visitor *visit, void *ctx) {
+    family_each(c, confinement_family(c), visit, ctx);
 }
 
 static pid_t fork_inside(const struct confinement *c) {
@@ -660,8 +695,7 @@ static int join_user_of_init(void) {
 }
 
 int confinement_enter(const struct confinement *c) {
-    if (setns(c->handles[IPC], 0) || setns(c->handles[HOST], 0) || setns(c->handles[MOUNTS], 0)) return -1;
-    if (fchdir(c->handles[ROOT]) || chroot(".") || fchdir(c->handles[FOLDER])) return -1;
+    if (setns(c->handles[IPC], 0) || setns(c->handles[HOST], 0) || enter_files(c)) return -1;
     if (getpid() == 1 && mounts_make_proc(&(struct setup_result){0})) return -1;
     if (!c->user.uid && !c->user.gid) return 0;
     if (c->init >= 0 && join_user_of_init() == 0) return forbid_other_ids(c->user);

@@ -6,7 +6,10 @@
  * loses every capability that reaches beyond its run. The caller supplies the network namespace.
  *
  * A guard is process 1 of the namespaces. When it ends, the kernel kills all programs, so none is left behind. A
- * program that must be process 1 itself, called the init, gets a PID namespace within the guard's. */
+ * program that must be process 1 itself, called the init, gets a PID namespace within the guard's.
+ *
+ * The containers of a pod can share a PID namespace instead: that of a further guard, which stands for Kubernetes'
+ * pause container. A process then belongs to the container whose host name namespace it has. */
 #pragma once
 
 #include <sys/types.h>
@@ -31,6 +34,7 @@ struct confinement_view {   /* the files of a container, which programs see in p
     uint32_t layer;      /* counts from 1 the file systems that have been mounted at `root` */
     const char *sandbox; /* in a pod, a file system in memory, whose folder `shm` becomes /dev/shm; otherwise NULL */
     uint32_t sandbox_number; /* counts them from 1; a node's containers with the same number share an IPC namespace */
+    bool shares_pids;        /* they also share a PID namespace */
 };
 
 struct user_ids {
@@ -102,7 +106,9 @@ void confinement_follow_links(struct confinement *c, const char *text);
 typedef void path_visitor(void *ctx, const char *path);
 void confinement_each_copy(struct confinement *c, path_visitor *visit, void *ctx); /* of a file below /run */
 
-/* Has the guard signal all processes at once. Returns before it has done so. */
+/* Returns the host name namespace that marks its processes if it shares its PID namespace, or else -1. */
+int confinement_family(const struct confinement *c);
+/* Has the guard signal all processes at once. Returns before it has done so. Reaches none in a shared PID namespace. */
 void confinement_signal(struct confinement *c, int signal);
 /* Waits until the signals are sent. With `exits`, also until all processes have ended; reap your children first. */
 void confinement_await(struct confinement *c, bool exits);
@@ -110,6 +116,8 @@ void confinement_await(struct confinement *c, bool exits);
 /* Gets an open folder of /proc, and the id of its process or thread within the confinement. */
 typedef void folder_visitor(void *ctx, int folder, pid_t id);
 void confinement_each_process(const struct confinement *c, folder_visitor *visit, void *ctx); /* but the guard */
+/* The same for its whole PID namespace. In a shared one, only this finds zombies. */
+void confinement_each_visible(const struct confinement *c, folder_visitor *visit, void *ctx);
 /* Visits the subfolders of `parent` whose names are numbers from `first` on, and closes `parent`, which may be -1. */
 void visit_numbered_folders(int parent, long first, folder_visitor *visit, void *ctx);
 /* Like program_exec_failure, for a program in the confinement, which may be NULL. */

@@ -61,6 +61,8 @@ void slow_set_paused(struct process *p, bool paused);
 uint64_t stat_field(const char *name_end, int field);
 
 /* process.c */
+/* Visits the processes that are visible in c and have the host name namespace `family`, or all for -1. */
+void family_each(const struct confinement *c, int family, folder_visitor *visit, void *ctx);
 void process_signal_all(const struct process *p, int signal); /* signals p's confinement, or else its process group */
 /* Visits all processes of p's confinement, or else p alone. */
 void each_process(const struct process *p, folder_visitor *visit, void *ctx);
@@ -102,7 +104,7 @@ struct process {
     char *name;                      /* argv[0], for messages; owned */
     struct confinement *confinement; /* or NULL */
     struct user_groups groups;
-    int family; /* see open_family; -1 if it has its confinement to itself */
+    int family; /* see open_family and confinement_family; -1 if it has its PID namespace to itself */
     bool is_init;
     atomic_bool has_aborted; /* the init has raised SIGABRT */
     pid_t pid;

@@ -176,7 +176,9 @@ static pid_t fork_child(struct launch *l) {
 
 static int launch_child(struct process *p, struct launch *l, struct error *e) {
     const struct process_options *o = l->options;
-    int ends[2];
+    int ends[2], family = o->is_main && o->confinement ? confinement_family(o->confinement) : -1;
+    if (family >= 0 && (p->family = fcntl(family, F_DUPFD_CLOEXEC, 0)) < 0)
+        return error_set(e, "%s: fcntl: %s", o->argv[0], strerror(errno));
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends))
         return error_set(e, "%s: socketpair: %s", o->argv[0], strerror(errno));
     l->channel = fcntl(ends[1], F_DUPFD_CLOEXEC, SPARE_FD_MIN);

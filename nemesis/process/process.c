@@ -74,6 +74,14 @@ static void deliver(void *delivery, int folder, pid_t id) {
     d->sent |= syscall(SYS_pidfd_send_signal, folder, d->signal, NULL, 0) == 0;
 }
 
+void family_each(const struct confinement *c, int family, folder_visitor *visit, void *ctx) {
+    struct stat st;
+    if (family < 0)
+        confinement_each_visible(c, visit, ctx);
+    else if (fstat(family, &st) == 0)
+        confinement_each_visible(c, visit_if_member, &(struct family_walk){st.st_ino, 0, visit, ctx});
+}
+
 static bool family_signal(const struct process *p, int signal) { /* returns whether any process was left */
     struct delivery d = {signal, false};
     each_process(p, deliver, &d);
@@ -100,13 +108,9 @@ int open_process_folder(pid_t pid) {
 }
 
 void each_process(const struct process *p, folder_visitor *visit, void *ctx) {
-    struct stat st;
     int folder;
-    if (shares_confinement(p)) {
-        if (fstat(p->family, &st)) return;
-        confinement_each_process(p->confinement, visit_if_member, &(struct family_walk){st.st_ino, 0, visit, ctx});
-    } else if (p->confinement) {
-        confinement_each_process(p->confinement, visit, ctx);
+    if (p->confinement) {
+        family_each(p->confinement, p->family, visit, ctx);
     } else if ((folder = open_process_folder(p->pid)) >= 0) {
         visit(ctx, folder, p->pid);
         close(folder);

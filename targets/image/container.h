@@ -34,4 +34,6 @@ struct container_options {
     bool stdin_open;
     const char *const *groups; /* supplementary ones, as names or numbers; NULL, or ends with NULL */
     uint32_t pod_number;       /* counts from 1 the pods that the node has been; 0 if it is not a pod */
+    bool shares_pids;          /* the containers of that pod have one PID namespace */
+    const char *name;          /* in a pod with sidecars; otherwise NULL */
 };

@@ -131,6 +131,7 @@ local pod = object({
   enableServiceLinks = boolean, serviceAccountName = text, serviceAccount = text, -- the latter for the downward API
   securityContext = security({ fsGroup = number(), supplementalGroups = list(number()) },
     "fsGroupChangePolicy seLinuxChangePolicy supplementalGroupsPolicy sysctls"),
+  shareProcessNamespace = boolean,
   dnsPolicy = refused("all pods ask the cluster's DNS server", "ClusterFirst", "ClusterFirstWithHostNet"),
   setHostnameAsFQDN = refused("a pod's host name is its short name"),
   readinessGates = refused("no controller sets the conditions of a pod"),
@@ -139,7 +140,7 @@ local pod = object({
 }, [[
   activeDeadlineSeconds affinity automountServiceAccountToken dnsConfig hostUsers imagePullSecrets nodeName
   nodeSelector os overhead preemptionPolicy priority priorityClassName resources runtimeClassName schedulerName
-  schedulingGates shareProcessNamespace tolerations topologySpreadConstraints
+  schedulingGates tolerations topologySpreadConstraints
 ]])
 
 local function workload(keys, ignored)

@@ -117,6 +117,7 @@ local function translate_life(workload)
   fields.stop_grace = math.max(0.001, math.min(grace, GRACE_MAX))
   fields.pod, fields.restart = containers.pod(workload), RESTARTS[workload.pod.restartPolicy]
   fields.pod.owner, fields.pod.ordered = owner_of(workload), workload.spec.podManagementPolicy == "OrderedReady" or nil
+  fields.pod.share_processes = workload.pod.shareProcessNamespace or nil
   if workload.is_lasting or workload.own.suite then
     if workload.kind == "DaemonSet" then findings.note("the DaemonSet %s has one pod", workload.name) end
     return

@@ -208,7 +208,7 @@ struct pod_container {
     } actions[POD_ACTIONS];
 };
 struct pod_options { /* the field `pod` of a service */
-    bool given, is_ordered;
+    bool given, is_ordered, shares_pids;
     enum pod_owner { OWNER_STATEFUL_SET, OWNER_REPLICA_SET, OWNER_DAEMON_SET, OWNER_JOB, OWNER_NONE } owner;
     uint32_t retries; /* of a Job */
     struct pod_container first, *sidecars;

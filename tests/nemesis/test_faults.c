@@ -38,7 +38,7 @@ static void mistakes_are_found_while_the_scenario_loads(void **state) {
          "test.lua:2: network.loss: options need names, as in { p = 0.2 }; there are: ..."},
         {"\nlocal n = network.loss { p = '20%' }", "test.lua:2: network.loss: p: expected a number, not a string"},
         {"\nlocal c = clock.skew('leader', 3)",
-         "test.lua:2: clock.skew: options need names, as in { offset = { -10, 10 } }; there are: offset"},
+         "test.lua:2: clock.skew: options need names, as in { offset = { -10, 10 } }; there are: offset, program"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) expect_error(cases[i].text, cases[i].message);
 }

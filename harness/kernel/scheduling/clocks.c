@@ -82,11 +82,22 @@ uint64_t host_time_ns(const struct kernel *k, uint8_t host, enum time_base base)
     return later_of(monotonic_now_ns(k, host), page_of(k, host)->last_ns) + offset_ns(&k->scheduler->hosts[host], base);
 }
 
+/* An offset of one program changes only what it reads. Its deadlines are converted to the host's clock when it sets
+ * them, so they do not move with that offset. */
+static int64_t own_offset_ns(const struct thread *t, enum time_base base) {
+    return base == TIME_WALL ? host_of(t)->program_offset_ns[t->program->number] : 0;
+}
+
+struct deadline deadline_at(const struct thread *t, enum time_base base, uint64_t ns) {
+    int64_t own_ns = own_offset_ns(t, base);
+    return (struct deadline){base, own_ns > 0 && ns <= (uint64_t)own_ns ? 1 : ns - (uint64_t)own_ns};
+}
+
 void clock_page_update(struct thread *t) {
     struct clock_page *page = page_of(t->k, t->program->host);
     page->now_ns = monotonic_now_ns(t->k, t->program->host);
     page->limit_ns = later_of(page->limit_ns, page->now_ns + AHEAD_MAX_NS);
-    page->wall_offset_ns = offset_ns(host_of(t), TIME_WALL);
+    page->wall_offset_ns = offset_ns(host_of(t), TIME_WALL) + (uint64_t)own_offset_ns(t, TIME_WALL);
 }
 
 struct clock clock_find(const struct thread *t, clockid_t id) {
@@ -138,7 +149,7 @@ static bool read_time(struct thread *t, uint64_t at, uint64_t unit_ns, enum time
         syscall_return(t, is_mapped ? -EINVAL : -EFAULT);
         return false;
     }
-    if (time[0] < SECONDS_MAX) *out = (struct deadline){base, time[0] * NS_PER_S + time[1] * unit_ns};
+    if (time[0] < SECONDS_MAX) *out = deadline_at(t, base, time[0] * NS_PER_S + time[1] * unit_ns);
     return true;
 }
 
@@ -208,7 +219,8 @@ void handle_clock_read(struct thread *t) {
         return;
     }
     if (!clock_take_reading(t, clock.base == TIME_PROCESSOR)) return;
-    uint64_t ns = clock_time_ns(t->k, t->program->host, clock), seconds = ns / NS_PER_S;
+    uint64_t ns = clock_time_ns(t->k, t->program->host, clock) + (uint64_t)own_offset_ns(t, clock.base);
+    uint64_t seconds = ns / NS_PER_S;
     bool written;
     if (t->call == CALL_clock_gettime)
         written = second && time_write(t, second, ns, 1);
@@ -323,6 +335,10 @@ void kernel_set_clock(struct kernel *k, uint8_t host, struct clock_condition c) 
     settle_drift(k, h);
     h->clock = c;
     on_change(k, host, jumped);
+}
+
+void kernel_set_program_offsets(struct kernel *k, uint8_t host, const int64_t offsets_ns[PROGRAMS_MAX]) {
+    memcpy(k->scheduler->hosts[host].program_offset_ns, offsets_ns, PROGRAMS_MAX * sizeof *offsets_ns);
 }
 
 /* On a machine of its own, root may set the clock. */

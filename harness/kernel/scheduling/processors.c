@@ -37,7 +37,7 @@ static struct thread *find_subject(struct thread *t) {
     if (id == 0) return t;
     for (size_t i = 0; i < t->k->tracer->threads_count; i++) {
         struct thread *other = t->k->tracer->threads[i];
-        if (other->program && in_same_container(other->program, t->program) && thread_inner_tid(other) == id)
+        if (other->program && in_same_pid_namespace(other->program, t->program) && thread_inner_tid(other) == id)
             return other;
     }
     return NULL;

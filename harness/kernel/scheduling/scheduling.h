@@ -103,6 +103,7 @@ struct host_state {
     struct prng cost_prng;
     int64_t wall_ns; /* the offset of its wall clock: random at first, and changed by its programs */
     struct clock_condition clock;
+    int64_t program_offset_ns[PROGRAMS_MAX];
     int64_t drifted_ns; /* drift accumulated before drift_from_ns */
     uint64_t drift_from_ns;
     struct clock_tuning { /* what its programs have set with adjtimex */
@@ -224,7 +225,8 @@ struct clock {
 bool deadline_read_relative(struct thread *t, uint64_t at, uint64_t unit_ns, struct deadline *out);
 bool deadline_read_absolute(struct thread *t, uint64_t at, enum time_base base, struct deadline *out);
 struct deadline deadline_after(const struct thread *t, uint64_t duration_ns);
-uint64_t deadline_time_ns(const struct kernel *k, uint8_t host, struct deadline d); /* in simulated time, or NEVER */
+struct deadline deadline_at(const struct thread *t, enum time_base base, uint64_t ns); /* on the thread's own clock */
+uint64_t deadline_time_ns(const struct kernel *k, uint8_t host, struct deadline d);    /* in simulated time, or NEVER */
 bool deadline_has_passed(const struct thread *t);
 void deadline_write_remaining(const struct thread *t, uint64_t at, uint64_t unit_ns); /* a timespec or timeval */
 uint64_t host_time_ns(const struct kernel *k, uint8_t host, enum time_base base); /* never before an earlier reading */

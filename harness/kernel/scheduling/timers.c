@@ -225,6 +225,7 @@ static bool timer_set(struct thread *t, struct timer *timer, uint64_t at, uint64
     }
     syscall_return(t, 0);
     if (old_at) timer_get(t, timer, old_at);
+    if (absolute && value_ns) value_ns = deadline_at(t, timer->clock.base, value_ns).ns;
     arm(t->k, timer, value_ns, period_ns, absolute);
     return true;
 }

@@ -57,14 +57,14 @@ struct confinement *program_confinement(const struct program *p) {
     return confinement_container(kernel_confinement(p->k, p->host), p->container);
 }
 
-bool in_same_container(const struct program *a, const struct program *b) {
-    return a->host == b->host && a->container == b->container;
+bool in_same_pid_namespace(const struct program *a, const struct program *b) {
+    return a->host == b->host && (a->container == b->container || confinement_family(program_confinement(a)) >= 0);
 }
 
 struct program *program_with_pid(const struct program *asker, pid_t inner_pid) {
     const struct tracer *tracer = asker->k->tracer;
     for (size_t i = 0; i < tracer->programs_count; i++)
-        if (in_same_container(tracer->programs[i], asker) && program_inner_pid(tracer->programs[i]) == inner_pid)
+        if (in_same_pid_namespace(tracer->programs[i], asker) && program_inner_pid(tracer->programs[i]) == inner_pid)
             return tracer->programs[i];
     return NULL;
 }

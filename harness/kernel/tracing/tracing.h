@@ -273,7 +273,7 @@ int descriptor_receive(struct thread *t, uint64_t channel, int flags, uint32_t *
 /* threads.c */
 void tracer_free(struct tracer *tracer);
 struct confinement *program_confinement(const struct program *p);
-bool in_same_container(const struct program *a, const struct program *b);
+bool in_same_pid_namespace(const struct program *a, const struct program *b);
 /* These four use ids as the programs of a container see them. */
 pid_t program_inner_pid(struct program *p);
 pid_t thread_inner_tid(struct thread *t);

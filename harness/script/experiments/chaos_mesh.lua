@@ -171,15 +171,19 @@ local function bandwidth(spec, step)
   return rate(part, shaped_links(spec, step))
 end
 
-local function dns_names(spec) return selectors.dns_names(spec:get("patterns"):texts()) end
-
-local function dns_error(spec)
-  return call("dns.fail", { nodes = nodes, names = dns_names(spec), error = "servfail" })
+-- The fault changes resolv.conf, which all containers of a pod share.
+local function dns_names(spec, step)
+  containers.check(container_names(spec), step)
+  return selectors.dns_names(spec:get("patterns"):texts())
 end
 
-local function dns_random(spec)
+local function dns_error(spec, step)
+  return call("dns.fail", { nodes = nodes, names = dns_names(spec, step), error = "servfail" })
+end
+
+local function dns_random(spec, step)
   spec:get("action"):note("each answer is the same address, which no node has")
-  return call("dns.wrong", { nodes = nodes, names = dns_names(spec) })
+  return call("dns.wrong", { nodes = nodes, names = dns_names(spec, step) })
 end
 
 -- The proxy takes all that passes the pod's interface for its port (src/proxy/net/iptables.rs of chaos-tproxy).
@@ -213,15 +217,17 @@ local function http(spec)
   return source.all_of(faults) or spec:refuse("expected abort, delay or replace.code")
 end
 
-local function time(spec)
+local function time(spec, step)
   for _, id in spec:get("clockIds"):each("list") do
     id:choice { CLOCK_REALTIME = true, CLOCK_REALTIME_COARSE = true }
   end
-  return call("clock.skew", nodes,
-    { offset = units.duration(spec:get("timeOffset"):required(), OFFSET_MAX, -OFFSET_MAX) })
+  local offset = units.duration(spec:get("timeOffset"):required(), OFFSET_MAX, -OFFSET_MAX)
+  return containers.each(container_names(spec), step, function(program)
+    return call("clock.skew", nodes, { offset = offset, program = program })
+  end)
 end
 
-local function stress(spec)
+local function stress(spec, step)
   spec:refuse_keys("stressngStressors", "harrow does not run stress-ng; use stressors.cpu")
   spec:get("stressors"):refuse_keys("memory", "harrow has no faults of memory")
   local cpu = spec:get("stressors"):get("cpu")
@@ -233,18 +239,35 @@ local function stress(spec)
     end
   end
   cpu:note_keys("options", "harrow does not run stress-ng")
-  return source.cpu_stress(cpu, busy, busy)
+  return containers.each(container_names(spec), step, function(program)
+    return source.cpu_stress(cpu, busy, busy, program)
+  end)
 end
 
--- `key` is the field that has the spec in a Schedule or a Workflow. A kind `of_containers` hits only some containers.
+-- Containers can mount different volumes at one path, so the patterns of an IOChaos get the name of its container.
+local function in_container(action)
+  return function(spec, step)
+    local field = container_names(spec)
+    local programs, fault = containers.programs(field, step), action(spec, step)
+    if not programs then return fault end
+    spec:get("action"):note("the fault hits these files in all containers that mount them")
+    if not programs[2] then fault.code = fault.code:gsub('file = "/', "%0" .. programs[1] .. ":/") end
+    return fault
+  end
+end
+
+local io_actions = {}
+for name, action in pairs(io_chaos) do io_actions[name] = in_container(action) end
+
+-- `key` is the field that has the spec in a Schedule or a Workflow. A kind `of_containers` reads their names.
 local kinds = {
   PodChaos = { key = "podChaos",
     actions = { ["pod-kill"] = pod_kill, ["container-kill"] = container_kill, ["pod-failure"] = pod_failure } },
   NetworkChaos = { key = "networkChaos", actions = { partition = cut, bandwidth = bandwidth, netem = netem,
     delay = netem, loss = netem, duplicate = netem, corrupt = netem } },
-  DNSChaos = { key = "dnsChaos", actions = { error = dns_error, random = dns_random } },
+  DNSChaos = { key = "dnsChaos", of_containers = true, actions = { error = dns_error, random = dns_random } },
   HTTPChaos = { key = "httpChaos", action = http },
-  IOChaos = { key = "ioChaos", actions = io_chaos },
+  IOChaos = { key = "ioChaos", of_containers = true, actions = io_actions },
   TimeChaos = { key = "timeChaos", of_containers = true, action = time },
   StressChaos = { key = "stressChaos", of_containers = true, action = stress },
 }
@@ -254,9 +277,7 @@ local function step_of(kind, spec)
   spec:refuse_keys("remoteCluster", "a run has only one cluster")
   local step = { on = sample_of(spec), lasts = units.duration(spec:get("duration")) }
   local action = kind.action or spec:get("action"):choice(kind.actions)
-  if kind.of_containers then
-    containers.require_all(container_names(spec), step)
-  elseif action ~= container_kill then
+  if not kind.of_containers and action ~= container_kill then
     spec:note_keys("containerNames containerName", "the fault hits all programs of the node")
   end
   step.fault = action(spec, step)

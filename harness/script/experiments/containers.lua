@@ -2,6 +2,7 @@
 -- container if the experiment names none.
 local core = ...
 local services = core.import("nemesis/services.lua")
+local source = core.import("harness/script/experiments/source.lua")
 local containers = {}
 
 local NAME_MAX = 31 -- bytes of a container's name that its program keeps
@@ -33,7 +34,9 @@ local function names_in(field, pods)
         table.concat(all, ", "))
     end
   end
-  return names
+  local distinct = {}
+  for _, name in ipairs(names) do distinct[#distinct + 1] = not core.contains(distinct, name) and name or nil end
+  return distinct
 end
 
 -- Returns the names of the programs that the field stands for, or nil if that is all that the selected nodes run.
@@ -59,12 +62,17 @@ function containers.programs(field, step)
   return { pods[1].containers[1] }
 end
 
--- For a fault that harrow can aim only at whole pods.
-function containers.require_all(field, step)
-  local programs = containers.programs(field, step)
-  if not programs then return end
-  field:refuse("this fault would hit only %s, but harrow can aim it only at a whole pod; name all its containers",
-    table.concat(programs, ", "))
+-- Returns a fault for each container that the field stands for. fault(program) gets nil for the whole node.
+function containers.each(field, step, fault)
+  local faults = {}
+  for i, program in ipairs(containers.programs(field, step) or { false }) do faults[i] = fault(program or nil) end
+  return source.all_of(faults)
+end
+
+-- For a fault that hits the whole pod in a cluster, too.
+function containers.check(field, step)
+  local pods = selected_pods(step)
+  if pods[1] then names_in(field, pods) else containers.programs(field, step) end
 end
 
 return containers

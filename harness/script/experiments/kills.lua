@@ -55,13 +55,11 @@ end
 
 -- The kubelet restarts the containers, after their back-off. `names` is the field that lists them.
 function kills.kill_container(names, field, step, grace)
-  local programs = containers.programs(names, step)
+  local fault = containers.each(names, step, function(program) return call(grace, { program = program }) end)
   if not source.has_pods() then return stop_node(field, step, grace, grace) end
 
-  local faults = {}
-  for i, program in ipairs(programs or { false }) do faults[i] = call(grace, { program = program or nil }) end
   step.lasts, step.after_exit, step.lingers = 0, 0, grace + RESTART
-  return source.all_of(faults)
+  return fault
 end
 
 -- Chaos Mesh changes the images (controllers/chaosimpl/podchaos/podfailure/impl.go), so the kubelet stops the

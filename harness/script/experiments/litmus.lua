@@ -2,6 +2,7 @@
 -- of the experiment and the step, and returns the fault. The defaults in these functions are those of
 -- litmus-go. They apply where neither the engine nor the ChaosExperiment sets a variable.
 local core = ...
+local containers = core.import("harness/script/experiments/containers.lua")
 local kills = core.import("harness/script/experiments/kills.lua")
 local omissions = core.import("harness/script/experiments/omissions.lua")
 local probes = core.import("harness/script/experiments/litmus_probes.lua")
@@ -55,15 +56,17 @@ local function container_kill(env, step, name)
 end
 
 -- CPU_CORES=0 means a worker for each CPU.
-local function cpu_hog(env, _, name)
+local function cpu_hog(env, step, name)
   local command = env:get("CHAOS_INJECT_COMMAND")
   if name:text() == "pod-cpu-hog-exec" and command:text(STOCK_HOG) ~= STOCK_HOG then
     omissions.add(command, "harrow does not run CHAOS_INJECT_COMMAND; remove it to only slow the node down")
   end
   local cores, most_cores = env:get("CPU_CORES"):range(0, 8192, 0)
   local load, most_load = env:get("CPU_LOAD"):range(0, 100, 100)
-  return source.cpu_stress(name, math.max(1, math.max(1, cores) * load // 1),
-    math.max(1, math.max(1, most_cores) * most_load // 1))
+  return containers.each(env:get("TARGET_CONTAINER"), step, function(program)
+    return source.cpu_stress(name, math.max(1, math.max(1, cores) * load // 1),
+      math.max(1, math.max(1, most_cores) * most_load // 1), program)
+  end)
 end
 
 -- Returns a tcpdump expression, or nil. After a "!", the ports are the ones to spare.
@@ -127,7 +130,8 @@ local function network_partition(env, step, name)
     from_opener = (links.from or links.to) and true })
 end
 
-local function dns_error(env, _, name)
+local function dns_error(env, step, name)
+  containers.check(env:get("TARGET_CONTAINER"), step)
   name:note("harrow answers SERVFAIL, whereas Litmus sends the query back")
   local names = selectors.dns_names(env:get("TARGET_HOSTNAMES"):json():texts())
   local pattern = env:get("MATCH_SCHEME"):choice({ exact = "%s", substring = "*%s*" }, "exact")
@@ -135,7 +139,8 @@ local function dns_error(env, _, name)
   return call("dns.fail", { nodes = nodes, names = names, error = "servfail" })
 end
 
-local function dns_spoof(env)
+local function dns_spoof(env, step)
+  containers.check(env:get("TARGET_CONTAINER"), step)
   local faults = {}
   for i, host in env:get("SPOOF_MAP"):json():each("map") do
     faults[i] = call("dns.wrong", { nodes = nodes, names = selectors.dns_names { host.key },

@@ -41,11 +41,12 @@ function source.netem_delay(links, by, jitter)
 end
 
 -- Throttles the nodes as if they shared one CPU with workers that keep from `low` to `high` percent of a CPU busy.
-function source.cpu_stress(field, low, high)
+function source.cpu_stress(field, low, high, program)
   local least, most = math.max(1, 100 * 100 // (100 + high)), math.max(1, 100 * 100 // (100 + low))
-  field:note("the node gets %s %% of its CPU time, as if it shared one CPU with the workers",
+  field:note("%s gets %s %% of its CPU time, as if it shared one CPU with the workers", program or "the node",
     least == most and least or least .. " to " .. most)
-  return source.call("process.slow", source.nodes, { percent = least == most and least or { least, most } })
+  return source.call("process.slow", source.nodes,
+    { percent = least == most and least or { least, most }, program = program })
 end
 
 local STEP_KEYS = { "parallel", "every", "overlap", "limit", "repeats_for", "same_nodes", "on", "peers", "in_turn",

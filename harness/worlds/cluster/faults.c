@@ -133,14 +133,22 @@ static void restart_node(void *cluster, uint8_t node) {
     node_restart(cluster, node);
 }
 
+static void add_program_condition(struct cluster *c, uint8_t node, uint32_t program, struct node_condition *all) {
+    const struct node *n = &c->node[node];
+    struct node_condition own = faults_on_program(&c->faults, node, n->program[program].name);
+    if (own.paused) all->paused_programs |= 1u << program;
+    if (!program && *n->pod.init_name) return; /* see programs_hit */
+    if (own.slow_percent != all->slow_percent) all->program_slow_percent[program] = (uint8_t)own.slow_percent;
+    all->program_offset_ns[program] = own.clock.wall_offset_ns - all->clock.wall_offset_ns;
+}
+
 static bool apply_condition(void *cluster, uint8_t node, enum fault_kind kind, const struct node_condition *given) {
     struct cluster *c = cluster;
     const struct node *n = &c->node[node];
     struct node_condition condition = *given;
     if (kind == FAULT_UPKEEP || kind == FAULT_DNS) return false; /* these are no conditions of a node */
     EACH_PLACE(i, n->programs)
-        if (*n->program[i].name && faults_on_program(&c->faults, node, n->program[i].name).paused)
-            condition.paused_programs |= 1u << i;
+        if (*n->program[i].name) add_program_condition(c, node, i, &condition);
     bool observed = c->host->ops->apply(c->host, node, kind, &condition);
     return observed && (!given->program || n->runs & programs_named(n, given->program));
 }
@@ -160,6 +168,8 @@ static struct fault_evidence count_evidence(void *cluster, uint8_t node, const s
     if (fault_names_files(spec) && h->node[node].filesystem)
         return filesystem_file_evidence(h->node[node].filesystem, spec->file);
     if (spec->kind == FAULT_UPKEEP) return c->driver->count_upkeep(c, spec->task, node, at_end);
+    if (spec->kind == FAULT_CLOCK && *spec->program && !(c->node[node].runs & programs_hit(&c->node[node], spec)))
+        return (struct fault_evidence){0, at_end};
     return spec->kind == FAULT_PAUSE ? (struct fault_evidence){0, at_end} : h->ops->count(h, node, spec, at_end);
 }
 

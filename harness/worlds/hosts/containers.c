@@ -5,7 +5,8 @@
  * keeps all of it. A real disk may do that, too.
  *
  * Each container of a pod has its own confinement, and gets a new layer at each start. What they share in memory is the
- * pod's sandbox: /dev/shm, the volumes in memory, and the IPC namespace. It ends with the pod, and at a reboot. */
+ * pod's sandbox: /dev/shm, the volumes in memory, the IPC namespace and perhaps the PID namespace.
+ * It ends with the pod, and at a reboot. */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -173,6 +174,11 @@ static int change_view(struct host *h, uint8_t node, struct host_container *c, s
 
 const struct host_container *host_use_container(struct host *h, uint8_t node, const struct host_program *p,
                                                 struct error *e) {
+    if (p->container.shares_pids && !p->image) {
+        error_set(e, "with share_processes, each container of the pod needs an image");
+        return NULL;
+    }
+
     struct arena *memory = &h->node[node].memory;
     struct host_container *c = arena_alloc(memory, sizeof *c);
     uint32_t pod_number = p->container.pod_number;
@@ -186,6 +192,7 @@ const struct host_container *host_use_container(struct host *h, uint8_t node, co
         c->view = (struct confinement_view){arena_take(memory, layer_path(h, node, number, "/root")),
                                             arena_take(memory, layer_path(h, node, number, "/tmp"))};
         if (strcmp(directory, h->layout.nodes[node].folder) != 0) c->view.directory = directory;
+        c->view.shares_pids = p->container.shares_pids;
         if (pod_number && use_sandbox(h, node, pod_number, &c->view, e)) return NULL;
         if (volumes_prepare(h, node, p, memory, &c->view, e)) return NULL;
         programs_add_image(&h->programs, p->image);

@@ -202,7 +202,7 @@ void host_provide_folders(const struct host *h, uint8_t node, struct confinement
 /* A suite only sleeps while its test commands run, so it would never reap their orphans. */
 bool host_is_init(const struct host *h, uint8_t node, const struct host_program *p) {
     const struct service *service = service_of_node(&h->user.target->services, node);
-    return p->container.pod_number && !(service && service->is_suite);
+    return p->container.pod_number && !p->container.shares_pids && !(service && service->is_suite);
 }
 
 void host_show_command(struct host *h, struct confinement *c, const char *const *argv, const char *const *env) {

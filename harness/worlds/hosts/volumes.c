@@ -219,8 +219,10 @@ static int find_handed_on(const struct host *h, const struct container_mount *m,
     return error_set(e, "%s has left no volume %s; give it that mount, and name it in `after`", m->from, m->source);
 }
 
-/* Lets faults name the files of a mount, by its path as it was given and by the one without symbolic links. */
-static void name_for_faults(const struct host *h, uint8_t node, const struct confinement_mount *m, const char *given) {
+/* Lets faults name the files of a mount, by its path as it was given and by the one without symbolic links. In a
+ * pod, /NAME:/PATH means the mount of one container only. */
+static void name_for_faults(const struct host *h, uint8_t node, const struct confinement_mount *m, const char *given,
+                            const char *container) {
     const char *folder = h->layout.nodes[node].folder;
     size_t size = strlen(folder);
     node = node_of_slot(h->user.slots, node);
@@ -228,6 +230,9 @@ static void name_for_faults(const struct host *h, uint8_t node, const struct con
     char *normal = path_normalize(given);
     filesystem_add_view(h->node[node].filesystem, m->source + size + 1, m->target);
     filesystem_add_view(h->node[node].filesystem, m->source + size + 1, normal);
+    char *own = container ? xformat("/%s:%s", container, normal) : NULL;
+    if (own) filesystem_add_view(h->node[node].filesystem, m->source + size + 1, own);
+    free(own);
     free(normal);
 }
 
@@ -263,7 +268,7 @@ static int add_mount(struct host *h, uint8_t node, const struct host_program *p,
                      struct arena *memory, struct confinement_view *view, struct error *e) {
     size_t index = view->mounts_count;
     if (place_mount(h, node, p, m, memory, view, e)) return -1;
-    if (index < view->mounts_count) name_for_faults(h, node, &view->mounts[index], m.target);
+    if (index < view->mounts_count) name_for_faults(h, node, &view->mounts[index], m.target, p->container.name);
     return 0;
 }
 

@@ -139,6 +139,8 @@ static const struct schema_field sidecar_item = {.type = SCHEMA_TABLE, .fields =
  *|   replaces a pod. With "daemon-set", the new pod has a new name, and waits until the old one is gone
  *| @option ordered boolean = false -- a pod is created only while all pods before it are ready, as in a StatefulSet
  *| @option retries integer = 6 -- how often a job may fail. Unless it has a `restart` policy, each try is a new pod
+ *| @option share_processes boolean = false -- the containers see and can signal each other's processes, and no command
+ *|   is [process 1](kubernetes.md#process-1)
  *| @option name string -- the name of the first container, for faults with `program`
  *| @option sidecars Sidecar[] -- up to 8 further containers
  *| @options ContainerLife */
@@ -151,6 +153,7 @@ static const char *const owners[] = {[OWNER_STATEFUL_SET] = "stateful-set",
 static const struct schema_field pod_fields[] = {
     {"owner", SCHEMA_CHOICE, SCHEMA_AT(struct pod_options, owner), .choices = owners},
     {"ordered", SCHEMA_BOOLEAN, SCHEMA_AT(struct pod_options, is_ordered)},
+    {"share_processes", SCHEMA_BOOLEAN, SCHEMA_AT(struct pod_options, shares_pids)},
     {"retries", SCHEMA_INTEGER, SCHEMA_AT(struct pod_options, retries), .high = INT32_MAX},
     {"name", SCHEMA_STRING, SCHEMA_AT(struct pod_options, first.name), .read = read_name},
     {"sidecars", SCHEMA_LIST, SCHEMA_COUNTED_ITEMS(struct pod_options, sidecars), .item = &sidecar_item,

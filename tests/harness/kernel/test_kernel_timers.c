@@ -125,6 +125,27 @@ static void absolute_timers_follow_a_jump_or_are_canceled(void) {
     }
 }
 
+static void offset_program(struct kernel *k) {
+    kernel_set_program_offsets(k, 0, (int64_t[PROGRAMS_MAX]){100 * (int64_t)NS_PER_S});
+}
+
+static void absolute_times_count_on_the_clock_of_their_program(void) {
+    time_t before = time(NULL);
+    struct itimerspec until = {0};
+    int fd = timerfd_create(CLOCK_REALTIME, 0);
+    sleep_ms(1000);
+    clock_gettime(CLOCK_REALTIME, &until.it_value);
+    printf("%ld", (long)(until.it_value.tv_sec - before) / 100);
+
+    until.it_value.tv_sec++;
+    clock_nanosleep(CLOCK_REALTIME, TIMER_ABSTIME, &until.it_value, NULL);
+    printf(" %s", timing(2000));
+    until.it_value.tv_sec++;
+    timerfd_settime(fd, TFD_TIMER_ABSTIME, &until, NULL);
+    expiries(fd);
+    printf(" %s\n", timing(3000));
+}
+
 static void timers_follow_drift(void) {
     signal(SIGALRM, on_signal);
     alarm(3);
@@ -232,6 +253,7 @@ static const struct probe probes[] = {
     PROBE(a_timerfd_checks_its_arguments_and_forgets_expiries_when_set, NULL),
     PROBE(absolute_timers_follow_a_jump_or_are_canceled, "ok on time\nECANCELED on time\nok on time\n",
           .act = jump_forward),
+    PROBE(absolute_times_count_on_the_clock_of_their_program, "1 on time on time\n", .act = offset_program),
     PROBE(timers_follow_drift, "on time\n", .act = speed_up),
     PROBE(posix_timers_queue_one_signal_each_and_count_overruns, "1 7 1 1\n8 0\nok EINVAL\n"),
     PROBE(a_posix_timer_calls_a_function_or_stays_silent, "5 on time\n1\nEINVAL\n"),

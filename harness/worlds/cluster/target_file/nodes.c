@@ -137,6 +137,7 @@ struct host_program program_of_command(const struct third_party_command *command
 static struct host_program program_of(struct cluster *c, uint8_t node, const struct third_party_command *command) {
     struct host_program p = program_of_command(command, c->host->layout.nodes[node].folder, command->image);
     p.container.pod_number = c->node[node].pod.number;
+    p.container.shares_pids = p.container.pod_number && pod_options_of(c, node)->shares_pids;
     if (c->target->services.count) p.command_env = p.env;
     return p;
 }
@@ -181,6 +182,7 @@ static int spawn_program(struct cluster *c, uint8_t node, uint8_t program, const
     states_on_start(c, node);
     p.env = env;
     p.program = program;
+    if (pod->number && pod_options_of(c, node)->sidecars_count) p.container.name = c->node[node].program[program].name;
     c->node[node].program[program].stop_signal = command->stop_signal;
     int failed = c->host->files->spawn(c->host, node, p, e);
     free(env);

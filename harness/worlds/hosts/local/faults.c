@@ -23,8 +23,11 @@
 static bool apply_to_program(struct local_node *n, struct local_program *p, enum fault_kind kind,
                              const struct node_condition *c) {
     struct error e;
-    if (kind == FAULT_SLOW) process_slow(p->process, c->slow_percent);
-    if (kind == FAULT_CLOCK && process_clock(p->process, c->clock, &e))
+    uint32_t own_percent = c->program_slow_percent[p - n->program];
+    struct clock_condition clock = c->clock;
+    clock.wall_offset_ns += c->program_offset_ns[p - n->program];
+    if (kind == FAULT_SLOW) process_slow(p->process, own_percent ? own_percent : c->slow_percent);
+    if (kind == FAULT_CLOCK && process_clock(p->process, clock, &e))
         world_no_effect(n->local->world, n->id, "clock fault", e.text);
     if (kind == FAULT_DISK && n->local->has_syncs)
         process_syncs(p->process, &c->disk, hash_mix(n->local->config->seed, n->id));
@@ -68,10 +71,9 @@ struct disk_counters local_count_disk(struct host *h, uint8_t node) {
     return sum;
 }
 
-static bool clock_is_skewed(const struct local_node *n, const struct clock_condition *c) {
+static bool clock_is_skewed(const struct local_program *p, const struct clock_condition *c) {
     uint64_t wall, monotonic;
-    const struct local_program *p = next_program(n, NULL);
-    if (!p || process_clock_read(p->process, &wall, &monotonic) != 0) return false;
+    if (process_clock_read(p->process, &wall, &monotonic) != 0) return false;
     if (c->wall_offset_ns) return (uint64_t)labs((int64_t)(wall - clock_ns(CLOCK_REALTIME))) > NS_PER_MS;
     return (uint64_t)labs((int64_t)(monotonic - monotonic_ns())) > 20 * NS_PER_US;
 }
@@ -80,11 +82,15 @@ struct fault_evidence local_evidence(struct host *h, uint8_t node, const struct 
     const struct local_node *n = &local_of(h)->node[node];
     struct disk_counters d;
     uint64_t stops = 0;
+    bool is_skewed = false;
     switch (spec->kind) {
     case FAULT_SLOW:
         for (struct local_program *p = NULL; (p = next_program(n, p));) stops += process_slow_stops(p->process);
         return (struct fault_evidence){stops, at_end};
-    case FAULT_CLOCK: return (struct fault_evidence){at_end && clock_is_skewed(n, &spec->clock), at_end};
+    case FAULT_CLOCK:
+        for (struct local_program *p = NULL; at_end && !is_skewed && (p = next_program(n, p));)
+            is_skewed = clock_is_skewed(p, &spec->clock);
+        return (struct fault_evidence){is_skewed, at_end};
     case FAULT_DISK:
         d = local_count_disk(h, node);
         struct fault_evidence e = disk_evidence(&d);

@@ -189,18 +189,40 @@ int simulated_refuse_fault(struct host *h, const struct fault_spec *spec, struct
 }
 
 static void pause_or_resume(struct simulated *s, uint8_t node) {
-    kernel_pause(s->kernel, node, faults_on_node(s->host.user.faults, node).paused || s->node[node].stopped_by_slice);
+    const struct simulated_node *n = &s->node[node];
+    uint32_t programs = n->paused_programs;
+    for (uint32_t i = 0; i < PROGRAMS_MAX; i++) programs |= (uint32_t)n->cycles[1 + i].is_stopped << i;
+    kernel_pause_programs(s->kernel, node, programs);
+    kernel_pause(s->kernel, node, faults_on_node(s->host.user.faults, node).paused || n->cycles[0].is_stopped);
 }
 
-void toggle_slow_node(struct simulated *s, uint8_t node) {
-    struct simulated_node *n = &s->node[node];
-    uint64_t now = kernel_now(s->kernel), run_ns = SLOW_PERIOD_NS * n->slow_percent / 100;
-    n->stopped_by_slice = n->slow_percent && !n->stopped_by_slice;
-    n->slices += n->stopped_by_slice;
-    if (n->slow_percent)
-        kernel_set_timer(s->kernel, now + (n->stopped_by_slice ? SLOW_PERIOD_NS - run_ns : run_ns),
-                         TAG_SLOW_TOGGLE + node);
+void toggle_duty_cycle(struct simulated *s, uint8_t node, uint32_t index) {
+    struct duty_cycle *cycle = &s->node[node].cycles[index];
+    uint64_t now = kernel_now(s->kernel), run_ns = SLOW_PERIOD_NS * cycle->percent / 100;
+    cycle->is_stopped = cycle->percent && !cycle->is_stopped;
+    s->node[node].slices += cycle->is_stopped;
+    if (cycle->percent)
+        kernel_set_timer(s->kernel, now + (cycle->is_stopped ? SLOW_PERIOD_NS - run_ns : run_ns),
+                         TAG_SLOW_TOGGLE + node + (uint64_t)index * NODES_MAX);
     pause_or_resume(s, node);
+}
+
+static void set_duty_cycle(struct simulated *s, uint8_t node, uint32_t index, uint32_t percent) {
+    struct duty_cycle *cycle = &s->node[node].cycles[index];
+    bool began = !cycle->percent && percent;
+    cycle->percent = percent;
+    if (began && !cycle->is_stopped) toggle_duty_cycle(s, node, index);
+}
+
+/* A program that is slower than its node must not be stopped by two cycles, so each program then has its own. */
+static void apply_slowness(struct simulated *s, uint8_t node, const struct node_condition *c) {
+    bool differs = false;
+    for (uint32_t i = 0; i < PROGRAMS_MAX; i++) differs |= c->program_slow_percent[i] != 0;
+    set_duty_cycle(s, node, 0, differs ? 0 : c->slow_percent);
+    for (uint32_t i = 0; i < PROGRAMS_MAX; i++) {
+        uint32_t own = c->program_slow_percent[i];
+        set_duty_cycle(s, node, 1 + i, differs && !own ? c->slow_percent : own);
+    }
 }
 
 /* Repeats itself as long as the node has a read fault. */
@@ -233,15 +255,14 @@ bool simulated_apply_condition(struct host *h, uint8_t node, enum fault_kind kin
     struct simulated *s = simulated_of(h);
     struct simulated_node *n = &s->node[node];
     if (kind == FAULT_PAUSE) {
-        kernel_pause_programs(s->kernel, node, c->paused_programs);
+        n->paused_programs = c->paused_programs;
         pause_or_resume(s, node);
     }
-    if (kind == FAULT_SLOW) {
-        bool began = !n->slow_percent && c->slow_percent;
-        n->slow_percent = c->slow_percent;
-        if (began && !n->stopped_by_slice) toggle_slow_node(s, node);
+    if (kind == FAULT_SLOW) apply_slowness(s, node, c);
+    if (kind == FAULT_CLOCK) {
+        kernel_set_program_offsets(s->kernel, node, c->program_offset_ns);
+        kernel_set_clock(s->kernel, node, c->clock);
     }
-    if (kind == FAULT_CLOCK) kernel_set_clock(s->kernel, node, c->clock);
     if (kind == FAULT_PREEMPT) apply_preemption(s, node, c->preempt);
     if (kind == FAULT_DISK) {
         struct disk_condition errors = c->disk;

@@ -28,7 +28,8 @@ static void on_time(void *ctx, uint64_t tag) {
     if (tag >= TAG_EXPIRE_READS)
         expire_reads(s, (uint8_t)(tag - TAG_EXPIRE_READS));
     else if (tag >= TAG_SLOW_TOGGLE)
-        toggle_slow_node(s, (uint8_t)(tag - TAG_SLOW_TOGGLE));
+        toggle_duty_cycle(s, (uint8_t)((tag - TAG_SLOW_TOGGLE) % NODES_MAX),
+                          (uint32_t)(tag - TAG_SLOW_TOGGLE) / NODES_MAX);
 }
 
 /* Runs the clients while all programs are blocked. Returns whether any of them ran. */

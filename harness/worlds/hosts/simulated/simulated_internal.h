@@ -13,7 +13,7 @@
 
 /* Tags of the host's own timers. */
 #define TAG_RUN_CLIENTS HOST_TAG_END
-#define TAG_SLOW_TOGGLE (2 * HOST_TAG_END)  /* the node's index is added to it */
+#define TAG_SLOW_TOGGLE (2 * HOST_TAG_END)  /* node + cycle * NODES_MAX is added to it */
 #define TAG_EXPIRE_READS (3 * HOST_TAG_END) /* likewise */
 
 struct simulated_link {
@@ -30,9 +30,12 @@ struct link_filter {                           /* of an active fault; all zero i
 };
 
 struct simulated_node {
-    bool stopped_by_slice;
-    bool expires_reads; /* its TAG_EXPIRE_READS is set */
-    uint32_t slow_percent;
+    struct duty_cycle {
+        uint32_t percent; /* 0 at full speed */
+        bool is_stopped;
+    } cycles[1 + PROGRAMS_MAX]; /* of the whole node, and then of each program */
+    uint32_t paused_programs;
+    bool expires_reads;          /* its TAG_EXPIRE_READS is set */
     uint64_t stall_ns;           /* added to each sync */
     struct disk_counters delays; /* only what disk_count_delay counts */
     uint64_t syncs, slices;
@@ -88,7 +91,7 @@ bool simulated_apply_condition(struct host *h, uint8_t node, enum fault_kind kin
 struct disk_counters simulated_count_disk(struct host *h, uint8_t node);
 struct fault_evidence simulated_evidence(struct host *h, uint8_t node, const struct fault_spec *spec, bool at_end);
 void expire_reads(struct simulated *s, uint8_t node);
-void toggle_slow_node(struct simulated *s, uint8_t node);
+void toggle_duty_cycle(struct simulated *s, uint8_t node, uint32_t index);
 
 /* channels.c. These do nothing for a third-party target. */
 int channels_open(struct simulated *s, struct error *e);
