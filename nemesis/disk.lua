@@ -193,15 +193,16 @@ function disk.slow(who, options)
 end
 
 --| @function disk.error(who?, options?) -> Fault
---| Makes syncs and writes fail with an I/O error.
+--| Makes syncs, writes and reads fail with an I/O error.
 --| @arg who Who = "random" -- the nodes whose disk fails
 --| @option sync Range<probability> = 0.05 -- the probability that a sync fails
 --| @option write Range<probability> = 0 -- the probability that a write fails
+--| @option read Range<probability> = 0 -- the probability that a read fails
 --| @option file string = all files -- a [pattern](faults.md#faults-of-some-files) for the files, such as `"*.wal"`
 --| @example disk.error("leader", { sync = 0.5 })
 function disk.error(who, options)
-  options = args.options_of("disk.error", options, { sync = 0.05, write = 0, file = args.none })
-  return disturb("error", who, { sync_error = options.sync, write_error = options.write }, options.file)
+  local o = args.options_of("disk.error", options, { sync = 0.05, write = 0, read = args.none, file = args.none })
+  return disturb("error", who, { sync_error = o.sync, write_error = o.write, read_error = o.read }, o.file)
 end
 
 --| @function disk.full(who?, options?) -> Fault

@@ -62,6 +62,7 @@ local function check_value(given, probe)
 end
 
 local function shorten(text, bytes)
+  text = core.mask(text):gsub("%s+", " ")
   return #text > bytes and text:sub(1, bytes):gsub("[\128-\255]+$", "") .. "..." or text
 end
 
@@ -81,7 +82,7 @@ local function prepare(given)
   check(given, probe.attempts >= 1 and probe.timeout > 0, "attempts and timeout must be above 0")
 
   local subject = probe.url and "the status of " .. probe.url or "the output of `" .. probe.command .. "`"
-  probe.claim = ("%s %s %s"):format(shorten(subject:gsub("%s+", " "), 100), probe.relation,
+  probe.claim = ("%s %s %s"):format(shorten(subject, 100), probe.relation,
     shorten(check_value(given, probe), 50))
   for _, key in ipairs(SENT_FIELDS) do sent[key] = probe[key] end
   probe.text = json.encode(sent)
@@ -110,9 +111,9 @@ local function try(probe)
   end
 end
 
-local function give_up(probe, what, reason)
-  core.fallback(("the probe %s %s: %s; correct that, or leave the probe out (for an experiment: --set without=%s)")
-    :format(probe.name, what, reason, probe.name), nil, "omitted")
+local function give_up(probe, what, reason, advice)
+  core.fallback(("the probe %s %s: %s; %s, or leave the probe out (for an experiment: --set without=%s)")
+    :format(probe.name, what, reason, advice or "correct that", probe.name), nil, "omitted")
 end
 
 -- Returns whether the round has succeeded.
@@ -128,7 +129,8 @@ local function run_round(probe)
   if status == "info" then
     give_up(probe, "cannot run", reason)
   elseif status == "fail" and not follows_fault then
-    give_up(probe, ("failed at %.1f s, before any fault, so it tested nothing"):format(began), reason)
+    give_up(probe, ("failed at %.1f s, before any fault, so it tested nothing"):format(began),
+      reason, "correct that, begin later (--set after=SECONDS)")
   else
     core.record_probe("the probe " .. probe.name, status == "fail" and probe.claim .. "; " .. reason or nil, began,
       probe.attempts * (probe.timeout + probe.interval) - probe.interval)

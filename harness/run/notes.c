@@ -2,6 +2,7 @@
  * need a view of the whole run. */
 #include "harness/run/internal.h"
 
+#include "base/secrets.h"
 #include "harness/run/facts/collect.h"
 #include "harness/run/judge/judge.h"
 #include "harness/run/result/services.h"
@@ -105,7 +106,15 @@ static void note_target(const struct runner *r, struct run_result *out) {
     if (r->scenario->omits_cas) notes_add(&out->notes, NOTE_NO_CAS);
 }
 
+static bool has_secret(struct bytes text) {
+    struct buffer copy = {0};
+    bool found = secrets_hidden(text, &copy).data != text.data;
+    buffer_free(&copy);
+    return found;
+}
+
 static void note_scenario(const struct runner *r, const struct attempt *a, struct run_result *out) {
+    if (has_secret(a->options.scenario_text)) notes_add(&out->notes, NOTE_SCENARIO_SECRET);
     if (r->scenario->regression.is_weak) notes_add(&out->notes, NOTE_WEAK_TEST);
     note_byzantine_nodes(r, out);
     if (r->scenario->world.metrics.count && r->backend == BACKEND_SIMULATOR)

@@ -102,13 +102,11 @@ end
 
 -- An exported Pod names its controller, although that may not be in the manifests.
 local function owner_of(workload)
-  for _, reference in ipairs(workload.kind == "Pod" and workload.object.metadata.ownerReferences or {}) do
-    local kind = values.text_at(reference, "kind") or ""
-    if OWNERS[kind] then return OWNERS[kind] end
-    findings.note("harrow assumes that its %s replaces the Pod %s as a StatefulSet would", kind, workload.name)
-    return OWNERS.StatefulSet
-  end
-  return OWNERS[workload.kind]
+  local reference = workload.kind == "Pod" and (workload.object.metadata.ownerReferences or {})[1]
+  local kind = reference and (values.text_at(reference, "kind") or "") or workload.kind
+  if OWNERS[kind] then return OWNERS[kind] end
+  findings.note("harrow assumes that its %s replaces the Pod %s as a StatefulSet would", kind, workload.name)
+  return OWNERS.StatefulSet
 end
 
 local function translate_life(workload)

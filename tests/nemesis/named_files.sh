@@ -53,7 +53,7 @@ expect_hits() { # what, the calls
 fails='action: fault, errno: 5, volumePath: /data'
 
 io "$fails, path: '/data/*.wal'"
-expect_hits "a star stays within its directory" 'append:/data/1.wal sync:/data/1.wal'
+expect_hits "a star stays within its directory" 'append:/data/1.wal load:/data/1.wal sync:/data/1.wal'
 expect_said "the fault has its evidence" 0 '^  faults +valid'
 io "$fails, path: '/data/**/*.wal', methods: [READ]"
 expect_hits "two stars match any directories, but only in the volume" 'load:/data/1.wal load:/data/old/2.wal'

@@ -377,7 +377,8 @@ struct check_result tests_check(const struct facts *f) {
     if (!f->tests.is_workload) return NOTHING_TO_REPORT;
     if (!f->tests.events.commands && !f->recovery.stopped) {
         struct check_result out = check_note("tests", "there are no test commands");
-        result_caveat(&out, "harrow sent no requests, and checked only exits, logs, assertions and health");
+        if (!f->nemeses.log.expectations_count)
+            result_caveat(&out, "harrow sent no requests, and checked only exits, logs, assertions and health");
         return out;
     }
     struct check_result worst = find_worst(f);

@@ -100,7 +100,8 @@ local function latency(spec)
     { read = methods.read and by, write = methods.write and by, sync = methods.fsync and by, file = file })
 end
 
--- Many systems read only when they start. Errors of reads would then have no effect, and make the verdict unknown.
+-- Many systems read only when they start. So without `methods`, reads have no fault of their own, which could lack an
+-- effect.
 local function fault(spec)
   local file, methods, p = files_of(spec), methods_of(spec)
   local errno, faults = spec:get("errno"):integer(1, 4095), {}
@@ -113,8 +114,10 @@ local function fault(spec)
     spec:get("errno"):note("the calls fail with EIO instead")
   end
 
-  if not methods then spec:get("action"):note("only writes and syncs fail; for reads, list `methods`") end
-  methods = methods or { write = p, fsync = p }
+  if not methods then
+    spec:get("action"):note("only reads, writes and syncs fail")
+    return call("disk.error", nodes, { read = p, write = p, sync = p, file = file })
+  end
   if methods.write or methods.fsync then
     faults[#faults + 1] = call("disk.error", nodes, { write = methods.write, sync = methods.fsync or 0, file = file })
   end

@@ -1,6 +1,8 @@
 /* The part of `core` with which nemesis/probes.lua runs the probes of steps, and records their results. */
 #include "harness/script/runtime/runtime.h"
 
+#include "base/secrets.h"
+
 #define PROBES_MAX 64u /* each takes a slot of the target's pool, and a nemesis */
 
 /* declare_probe(): reserves a slot for one more probe. */
@@ -64,6 +66,20 @@ static int core_record_probe(lua_State *L) {
     return 0;
 }
 
-const luaL_Reg probes_core[] = {{"declare_probe", core_declare_probe}, {"start_probe", core_start_probe},
-                                {"probe_outcome", core_probe_outcome}, {"has_had_fault", core_has_had_fault},
-                                {"record_probe", core_record_probe},   {NULL, NULL}};
+/* mask(text): returns the text without the values of secrets. */
+static int core_mask(lua_State *L) {
+    size_t size;
+    const char *text = luaL_checklstring(L, 1, &size);
+    luaL_Buffer copy;
+    secrets_hide(memcpy(luaL_buffinitsize(L, &copy, size), text, size), size);
+    luaL_pushresultsize(&copy, size);
+    return 1;
+}
+
+const luaL_Reg probes_core[] = {{"mask", core_mask},
+                                {"declare_probe", core_declare_probe},
+                                {"start_probe", core_start_probe},
+                                {"probe_outcome", core_probe_outcome},
+                                {"has_had_fault", core_has_had_fault},
+                                {"record_probe", core_record_probe},
+                                {NULL, NULL}};

@@ -44,13 +44,12 @@ void pod_continue_stop(struct cluster *c, uint8_t node) {
 
 void pod_begin_stop(struct cluster *c, uint8_t node, uint32_t programs, uint64_t grace_ns) {
     struct node *n = &c->node[node];
-    /* In these cases, Kubernetes learns only from the readiness probe that a container no longer serves. */
-    bool keeps_readiness = n->pod.state == POD_TERMINATING || pod_is_idled(c, node);
     grace_ns = MAX(grace_ns, GRACE_NS_MIN);
     EACH_PLACE(i, n->runs & programs) {
         struct container_run *run = &n->pod.container[i].run;
         if (run->stop) continue;
-        probes_end(c, node, (uint8_t)i, keeps_readiness);
+        /* Until the container exits, Kubernetes learns only from its probes that it no longer serves. */
+        probes_end(c, node, (uint8_t)i, !run->is_unhealthy);
         n->program[i].kill_due_ns = UINT64_MAX; /* until the signal is sent */
         run->grace_end_ns = host_now_ns(c) + grace_ns;
 
@@ -64,9 +63,12 @@ void pod_begin_stop(struct cluster *c, uint8_t node, uint32_t programs, uint64_t
 
 void pod_on_hook_done(struct cluster *c, uint8_t node, uint8_t program, const char *failure) {
     struct node *n = &c->node[node];
-    if (failure)
-        world_log(&c->world, node, "%sgets its stop signal although pre_stop failed: %s",
-                  program_prefix(n, program).text, failure);
+    if (failure) {
+        struct program_prefix prefix = program_prefix(n, program);
+        world_log(&c->world, node, "%sgets its stop signal although pre_stop failed: %s", prefix.text, failure);
+        world_note_printf(&c->world, NOTE_FAILED_HOOK, "the %spreStop hook of %s failed at %.1f s: %s", prefix.text,
+                          node_name(node).text, ns_to_seconds(world_now_ns(&c->world)), failure);
+    }
     n->pod.container[program].run.stop = STOP_AWAITS_TURN;
     pod_continue_stop(c, node);
 }

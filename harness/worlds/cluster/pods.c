@@ -25,6 +25,9 @@
 
 /* The default of --node-monitor-grace-period (pkg/controller/nodelifecycle/config/v1alpha1/defaults.go). */
 #define NODE_MONITOR_GRACE_NS (50 * NS_PER_S)
+/* The kubelet does not wait until the news of a deletion has passed the EndpointSlice controller and kube-proxy.
+ * Kubernetes promises no time for that; this is an assumption. */
+#define ENDPOINT_LAG_NS (100 * NS_PER_MS)
 #define SUFFIX_LETTERS "bcdfghjklmnpqrstvwxz" /* without vowels, as in the names that Kubernetes generates */
 #define SUFFIX_LENGTH 5
 #define SUFFIX_STRIDE 1299709u /* a prime, so that the suffixes of a node's pods differ from each other */
@@ -39,7 +42,8 @@ static bool is_ready(const struct cluster *c, uint8_t node) {
 
 static void set_gone(struct cluster *c, uint8_t node) {
     struct pod *pod = &c->node[node].pod;
-    *pod = (struct pod){POD_GONE, .number = pod->number, .failed_runs = pod->failed_runs};
+    *pod = (struct pod){POD_GONE, .number = pod->number, .failed_runs = pod->failed_runs,
+                        .listed_until_ns = pod->listed_until_ns};
     for (size_t i = 0; i < PROGRAMS_MAX; i++) c->node[node].program[i].backoff_ns = 0;
 }
 
@@ -47,7 +51,7 @@ void pod_update(struct cluster *c, uint8_t node) {
     struct node *n = &c->node[node];
     struct pod *pod = &n->pod;
     bool all_ready = true;
-    EACH_PLACE(i, n->programs) all_ready &= pod->container[i].run.is_ready;
+    EACH_PLACE(i, n->programs) all_ready &= pod->container[i].run.is_ready && !pod->container[i].run.stop;
 
     if (pod->state == POD_TERMINATING && !n->runs) set_gone(c, node);
     if (pod->state == POD_PENDING && n->runs & 1 && !*pod->init_name) pod->state = POD_RUNNING;
@@ -128,6 +132,7 @@ static int rename_pod(struct cluster *c, uint8_t node, struct error *e) {
 static int create(struct cluster *c, uint8_t node, struct error *e) {
     struct pod *pod = &c->node[node].pod;
     pod->state = POD_PENDING;
+    pod->listed_until_ns = 0;
     if (++pod->number == 1) return 0;
 
     bool keeps_name = pod_options_of(c, node)->owner == OWNER_STATEFUL_SET;
@@ -212,6 +217,10 @@ static void delete_pod(struct cluster *c, uint8_t node, uint64_t grace_ns) {
     struct pod *pod = &c->node[node].pod;
     if (pod->state == POD_GONE) return;
     log_node_event(c, node, "is deleted");
+    if (pod->state == POD_READY) {
+        pod->listed_until_ns = host_now_ns(c) + ENDPOINT_LAG_NS;
+        cluster_set_timer(c, pod->listed_until_ns, TIMER_NAMES, 0);
+    }
     pod->state = POD_TERMINATING;
     pod->is_forced |= grace_ns < NS_PER_S;
     pod_update(c, node);
@@ -243,6 +252,7 @@ static bool is_ready_while_idle(const struct cluster *c, uint8_t node, uint32_t 
 struct pod_endpoint pod_endpoint_of(const struct cluster *c, uint8_t node) {
     const struct node *n = &c->node[node];
     const struct pod *pod = &n->pod;
+    if (host_now_ns(c) < pod->listed_until_ns) return (struct pod_endpoint){true, true};
     if (pod->state == POD_GONE || pod->is_forced || n->completed) return (struct pod_endpoint){0};
     if (pod->silent_until_ns)
         return (struct pod_endpoint){true, pod->served_before_silence && host_now_ns(c) < pod->silent_until_ns};

@@ -9,12 +9,11 @@ struct node_report;
 enum pod_state { POD_GONE, POD_PENDING, POD_RUNNING, POD_READY, POD_TERMINATING };
 
 struct container {
-    bool has_own_command; /* it replaces the entry point of its image */
-    bool is_done;         /* it has completed, and its pod does not restart it */
-    bool is_held;         /* a fault has hit it since its last start, so it starts when that fault ends */
-    uint64_t
-        backoff_end_ns;    /* before which the kubelet would not restart it; like all times here, on the host's clock */
-    const char *last_stop; /* why a probe last stopped it; NULL once it has passed its probes again */
+    bool has_own_command;    /* it replaces the entry point of its image */
+    bool is_done;            /* it has completed, and its pod does not restart it */
+    bool is_held;            /* a fault has hit it since its last start, so it starts when that fault ends */
+    uint64_t backoff_end_ns; /* the kubelet restarts it no sooner; like all times here, on the host's clock */
+    const char *last_stop;   /* why a probe last stopped it; NULL once it has passed its probes again */
 
     struct container_run {                     /* about its current process; zeroed while it has none */
         bool has_started, is_ready, was_ready; /* by its probes */
@@ -40,6 +39,7 @@ struct pod {
     bool was_ready;       /* since the latest start of any container */
     bool is_forced;       /* it was deleted by force, so the API server has forgotten it before its end */
 
+    uint64_t listed_until_ns;                 /* after its deletion: when its Services notice that; otherwise 0 */
     uint64_t silent_until_ns;                 /* after a power loss: when Kubernetes notices that; otherwise 0 */
     bool served_before_silence;               /* what Kubernetes believes until then */
     struct container container[PROGRAMS_MAX]; /* by the number of its program */

@@ -119,6 +119,8 @@ static void on_failure(struct probed p, enum pod_action kind) {
     run->is_ready = false;
     if (kind != POD_READINESS) {
         uint64_t grace_ns = p.probes[kind].grace_ns;
+        world_note_printf(&c->world, NOTE_PROBE_STOP, "%s was first stopped at %.1f s because %s",
+                          node_name(p.node).text, ns_to_seconds(world_now_ns(&c->world)), why);
         run->is_unhealthy = true;
         p.container->last_stop = keep(c, why);
         pod_begin_stop(c, p.node, 1u << p.program,

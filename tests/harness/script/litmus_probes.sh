@@ -191,6 +191,11 @@ no_verdict() {
     expect_same "and they stay as they are" kept "$(cat mine.txt)"
     engine "$(cmd count EOT 'echo 3' int '>=' 4)" >e.yaml
     ends "a wrong output is invalid" 1 "probe count.*it printed '3'"
+    echo '--- { apiVersion: v1, kind: Secret, metadata: { name: a, namespace: shop }, stringData: { a: quince77 } }' \
+        >>web.yaml
+    sed -i 's/^          image: app$/&\n          envFrom: [secretRef: { name: a }]/' web.yaml
+    engine "$(cmd login EOT 'echo 3 # quince77')" >e.yaml
+    ends "a secret in a command is masked, and noted" 1 'experiment contains the value of a secret.*echo 3 # \*{8}`'
 }
 
 if [ "${1-}" = translation ]; then

@@ -126,7 +126,23 @@ services() {
     go e.yaml --set after=1
     expect_saw "and one with a probe leaves" '^0 served named\|$'
 
+    echo 'return { time = 2, workload = tests {}, nemesis = steps { { rest = 1 }, { lasts = 0.5,
+      fault = function() return process.terminate("web-1", { delete = true }) end,
+      probes = { { name = "front", url = "http://web/", value = 200, pause = 0 } } } } }' >s.lua
+    go s.lua
+    expect_run "a deleted pod that exits at once is still in its Service" 1 'probe front.*could not connect'
+    manifests "$ready lifecycle: { preStop: { sleep: { seconds: 1 } } }," 2 >m.yaml
+    go s.lua
+    expect_run "which a pause in preStop makes harmless" 0 valid
+    manifests "lifecycle: { preStop: { exec: { command: [missing] } } }," |
+        sed 's/; exit\\*" TERM; sleep/" TERM; sleep 9 \& wait; sleep/' >m.yaml
+    sed -i 's/"web-1", { delete = true }/"web-0"/' s.lua
+    go s.lua
+    expect_run "a container that outlives its stop signal goes on serving, and a note names a failed hook" 0 \
+        'the preStop hook of web-0 failed at 1.0 s'
+
     can "a pod without power" fuse || return 0
+    manifests "$ready" 2 >m.yaml
     scenario 62 'cluster:during(disk.power_loss("web-1"), 60)'
     go s.lua
     expect_says "a pod without power stays in its Service for 50 s" \
@@ -167,6 +183,7 @@ sidecars() {
     calm 9
     go s.lua
     expect_saw "a probe restarts only its container" "^0 ${start}watch stops\|watch on web-0\|$"
+    expect_run "and a note says so" 0 'web-0 was first stopped at .* its watch liveness probe failed'
     run draw --target m.yaml --seed 1 --set faults=container
     expect_said "a hunt aims at single containers" 0 'program = "(web|proxy|watch)"'
 
