@@ -29,7 +29,7 @@ static inline bool is_extra_slot(const struct pod_slots *s, uint32_t slot) {
 
 /* These three leave any other endpoint, and NODE_NONE, as it is. */
 static inline uint8_t node_of_slot(const struct pod_slots *s, uint32_t slot) {
-    return is_extra_slot(s, slot) ? s->node[slot] : (uint8_t)slot;
+    return slot != NODE_NONE && is_extra_slot(s, slot) ? s->node[slot] : (uint8_t)slot;
 }
 
 static inline uint8_t slot_of_pod(const struct pod_slots *s, uint32_t number) {

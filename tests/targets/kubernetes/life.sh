@@ -86,7 +86,7 @@ owners() {
 
 # The client logs what it gets from the Service, and whether the name of the pod resolves.
 services() {
-    filter=uniq
+    filter='uniq'
     manifests() { # fields of the server
         service web 'ports: [{ port: 80 }]'
         service peers 'clusterIP: None, publishNotReadyAddresses: true'
