@@ -104,12 +104,18 @@ static void on_success(struct probed p, enum pod_action kind) {
     }
 }
 
+/* A short hiccup of the machine cannot make a probe fail: it must have cost half of the time that the probe allows. */
+static bool machine_explains_failure(struct probed p, enum pod_action kind) {
+    uint64_t windows = slow_windows(p.c) - p.container->run.probe[kind].slow_windows;
+    return windows && windows * LATE_WINDOW_NS >= p.probes[kind].timeout_ns / 2;
+}
+
 static void on_failure(struct probed p, enum pod_action kind) {
     struct cluster *c = p.c;
     struct container_run *run = &p.container->run;
     const struct probe_state *s = &run->probe[kind];
     if (kind == POD_READINESS && !run->is_ready) return;
-    if (s->slow_windows != slow_windows(c))
+    if (machine_explains_failure(p, kind))
         machine_fail(&c->machine, "the %s probe of %s failed while this machine was overloaded", pod_action_names[kind],
                      node_name(p.node).text);
 
