@@ -1,5 +1,7 @@
 -- Makes a whole target file for a key-value service around a consensus library. The service speaks the protocol of
 -- docs/guides/test-your-raft.md. A value is stored as JSON, and an absent key as an empty text.
+--
+-- Users' files require this module, so its arguments and its protocol must keep working in later releases.
 local common = require "lib.common"
 local operations = require "lib.operations"
 
@@ -63,11 +65,31 @@ local function number_of(cluster, name)
   return common.id_at(cluster.places, name) or id and id > 0 and id % IDS_PER_INCARNATION or nil
 end
 
+local function by_number(cluster, indices)
+  if type(indices) ~= "table" then return nil end
+  local result = {}
+  for name, index in pairs(indices) do
+    local number = number_of(cluster, name)
+    if number then result[number] = index end
+  end
+  return result
+end
+
 local function status(cluster, node)
   local state = ask(node, "/status")
   if not state then return nil end
-  state.leader, state.vote = number_of(cluster, state.leader), state.vote and (number_of(cluster, state.vote) or 0)
+  state.leader = number_of(cluster, state.leader)
+  state.match, state.next = by_number(cluster, state.match), by_number(cluster, state.next)
+  for _, part in ipairs { state, type(state.durable) == "table" and state.durable or nil } do
+    part.vote = number_of(cluster, part.vote) or part.vote
+  end
   return state
+end
+
+-- A node hears from a leader only after it has joined.
+local function readiness(state)
+  if not state then return false, "GET /status on port " .. PORT .. " does not return a JSON object" end
+  return state.leader ~= nil, "GET /status names no `leader`"
 end
 
 local function list_members(_, node)
@@ -111,7 +133,6 @@ local function basic_fields(command)
     end,
 
     node = function(cluster, node) return start(command, cluster, node) end,
-    ready = function(cluster, node) return (status(cluster, node) or {}).leader ~= nil, "it knows no leader" end,
     status = status,
 
     open = function(_, node) return connect(node) end,
@@ -130,12 +151,18 @@ return function(given)
   if type(given.command) ~= "table" and not given.node then
     error('raft_service needs the words that start a node, as in command = { "./my-kv" }', 2)
   end
+  if type(given.offers or {}) ~= "table" then error('raft_service: `offers` is a list, such as { "members" }', 2) end
   local file, wanted = basic_fields(given.command), {}
   for _, word in ipairs(given.offers or {}) do
-    wanted[word] = offers[word] or error("`offers` can have only " .. table.concat(OFFERS, ", "), 2)
+    wanted[word] = offers[word]
+      or error(("raft_service: `offers` has '%s', but can have only %s"):format(word, table.concat(OFFERS, ", ")), 2)
+  end
+  if wanted.learners and not wanted.members or wanted.demotion and not wanted.learners then
+    error("raft_service: in `offers`, learners needs members, and demotion needs learners", 2)
   end
   for _, word in ipairs(OFFERS) do merge(file, wanted[word]) end
 
+  file.ready = function(cluster, node) return readiness(file.status(cluster, node)) end
   merge(file, given)
   file.settings = merge({ reads = { "barrier", "local" }, snapshots = { 8192, vary = { 5, 50 } } }, given.settings)
   file.command, file.offers = nil, nil

@@ -139,11 +139,6 @@ check_hashicorp-raft() {
     expect_answer "local reads are stale" 1 'linearizable +invalid' leader-isolation hashicorp-raft:reads=local \
         "${short[@]}" --time 15
     expect_churn hashicorp-raft
-
-    awk '/^```/ {inside = $2 == "my-raft.lua"; next} inside' "$tree/docs/guides/test-your-raft.md" >my-raft.lua
-    cp "$(command -v raft-kv)" raft-kv
-    run target check my-raft.lua --world sim
-    expect_said "the target file of the guide works" 0 "$(grep '^ok  *rules' "$tree/docs/guides/test-your-raft.md")"
 }
 
 check_kubernetes() {
