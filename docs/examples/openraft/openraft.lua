@@ -1,0 +1,7 @@
+-- openraft in the service of this directory. Build it first; see README.md.
+return require "lib.raft_service" {
+  doc = "openraft in a small key-value service",
+  command = { "./target/debug/openraft-kv" },
+  offers = { "members", "learners", "demotion", "transfer", "snapshot" },
+  settings = { prevote = { false, vary = { true } } },
+}
