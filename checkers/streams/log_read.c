@@ -119,6 +119,7 @@ static bool log_visit(struct log *l, uint32_t op, bool sent, item_visitor *visit
     for (; item.step < steps.size && !log_stops(l); item.step++) {
         struct value step = h->pool[steps.first + item.step];
         uint8_t kind = step_role(l, step);
+        if (kind == 0 && h->status[op] != OP_OK && strcmp(step_name(h, step), "abort") == 0) continue;
         if (kind == 0 || (role != ROLE_TXN && role != kind)) return false;
         if ((kind == ROLE_SEND) != sent) continue;
         if (!(sent ? visit_send : visit_poll)(l, &item, step, visit)) return false;

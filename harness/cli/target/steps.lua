@@ -56,6 +56,7 @@ local workloads = {
   txn = txn,
   enqueue = function() return queue { clients = 1, rate = rate } end,
   send = function() return log { clients = 2, rate = rate } end, -- one sends, and the other polls
+  ["send-all"] = function() return log { clients = 2, rate = rate, transactional = 0.8 } end,
   tests = function() return tests {} end,
 }
 

@@ -72,6 +72,10 @@ static const struct broker_step { /* of two operations that take the place of a 
       "`send` must return the entry's offset, and `poll` the entries that the client has not seen yet\n"
       "(docs/reference/target-file.md#queues-and-logs)."},
      "poll"},
+    {{"send-all", "send-all", "`poll` returns the entries of committed transactions, and no others",
+      "`send-all` must append all its entries or none. If its last step is `abort`, it must abort and return fail\n"
+      "(docs/reference/target-file.md#queues-and-logs)."},
+     "poll"},
 };
 static const struct step txn_steps = {
     "steps", NULL, "every step in `steps` works",

@@ -35,7 +35,7 @@ local rows = {
   { name = "config", needs = "txn", forms = { code("config { %s }", load) } },
   { name = "long_fork", needs = "txn", forms = { code("long_fork { %s }", load) } },
   { name = "write_skew", needs = "compare", forms = { code("write_skew { %s }", load) } },
-  { name = "log", needs = "txn", own = "send poll", forms = { code("log { %s }", load) } },
+  { name = "log", needs = "txn", own = "send poll", forms = { code("log { %s%s }", load, word "transactional") } },
   { name = "queue", needs = "order range", own = "enqueue dequeue", forms = { code("queue { %s }", load) } },
   { name = "jobs", needs = "range grant strings", timed = true, forms = {
     code("jobs { %s, rate = %s, visible_after = %s }", clients, word "jobs", either(0.5, 2)) } },
@@ -161,6 +161,7 @@ function workloads.write(d, run, time, tags)
     jobs = param("rate", d.bundled and 10 or 5), mix = draw_mix(d, run, rate, tags.writes) }
   local value_bytes = param("value_bytes", draw_value_bytes(d, run, rate, time))
   words.values = value_bytes ~= 0 and ", value_bytes = " .. value_bytes or ""
+  words.transactional = supports "send-all" and code(", transactional = %s", either(0.2, 0.5, 0.8)) or ""
   if not without_txn[run.workload.name] then add_step_words(words) end
   return text.writer(words, run.cluster.timeout):write(d:form_of(run.workload))
 end

@@ -12,6 +12,7 @@ local FINAL_SLEEP_MAX = 100 -- seconds; the final phase ends after 120 s without
 -- The minimum and maximum of each option that may be fractional. A TTL is sent in milliseconds.
 local limits = {
   rate = { 0.001, COUNT_MAX }, compact = { 0, 1 }, converge = { 0, FINAL_SLEEP_MAX },
+  transactional = { 0, 1 }, aborts = { 0, 1 },
   ttl = { 0.001, SECONDS_MAX }, visible_after = { 0.001, SECONDS_MAX },
   hold = { 0, SECONDS_MAX }, pause = { 0, SECONDS_MAX }, reign = { 0, SECONDS_MAX }, within = { 0, SECONDS_MAX },
 }

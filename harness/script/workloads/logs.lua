@@ -5,6 +5,7 @@ local gen, generator = common.gen, common.generator
 local workloads = {}
 
 local POLL_ENTRIES = 10 -- entries at a time
+local TRANSACTION_SENDS_MAX = 4
 
 -- Entry N of a log is the key LOG/N, and LOG/next holds the number of entries.
 local function send(store, op)
@@ -32,15 +33,26 @@ end
 --| @function log(options?) -> Workload [workloads/queue-workloads]
 --| Appends to event logs and polls them, to find lost or skipped entries. Its check is `log`.
 --| @option logs integer = 2 -- the number of logs
+--| @option transactional number = 0 -- the fraction of the sends that are transactions of up to four messages. The
+--| target needs the operation [`send-all`](target-file.md#queues-and-logs)
+--| @option aborts number = 0.2 -- the fraction of these transactions that abort
 --| @option rate per_second = 100 -- the operations of all clients, or 0 for no limit
 --| @option clients integer = 10 -- the number of clients
 --| @example log { logs = 4 }
 function workloads.log(given)
-  local o = common.options("log", { logs = { 2, 1 }, rate = 100 }, given)
+  local o = common.options("log", { logs = { 2, 1 }, rate = 100, transactional = 0, aborts = 0.2 }, given)
   local count, half = 0, o.rate == 0 and 0 or math.max(o.rate / 2, 0.001)
-  local function append()
+  local function message()
     count = count + 1
-    return { f = "send", value = { { "send", "log" .. random(o.logs), count } } }
+    return { "send", "log" .. random(o.logs), count }
+  end
+  local function append()
+    -- Without transactions, the choice uses no random number, so that a seed keeps its run.
+    if o.transactional == 0 or random() >= o.transactional then return { f = "send", value = { message() } } end
+    local steps = {}
+    for i = 1, random(TRANSACTION_SENDS_MAX) do steps[i] = message() end
+    if random() < o.aborts then steps[#steps + 1] = { "abort" } end
+    return { f = "send-all", value = steps }
   end
   local function read_from(log, time) return { f = "poll", key = log, value = { { "poll" } }, time = time } end
   local function read() return read_from("log" .. random(o.logs)) end

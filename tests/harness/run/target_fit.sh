@@ -2,6 +2,7 @@
 # `target check`, hunts and suites agree on what a target can do: the steps of `txn`, which harrow tries unless the file
 # declares them, a broker's operations, the isolation level, settings and sizes.
 # Tier: check trial
+# Tier: check producers
 # Tier: ci real-time hunts
 # Tier: ci suites
 # shellcheck source=tests/program.bash
@@ -75,7 +76,7 @@ local function call(connection, steps, convert)
   return ok((convert or function(all) return all end)(answers))
 end
 local function first(answers) return answers[1][3] end
-local positions = {}
+local positions, keeps_aborted = {}, false
 local all = {
   txn = function(c, _, steps) return call(c, steps) end,
   enqueue = function(c, queue, element) return call(c, { { "enqueue", queue, element } }, first) end,
@@ -83,6 +84,15 @@ local all = {
   send = function(c, _, request)
     local _, log, value = table.unpack(request[1])
     return call(c, request, function(answers) return { { "send", log, { first(answers), value } } } end)
+  end,
+  ["send-all"] = function(c, _, request)
+    local aborts = request[#request][1] == "abort" and table.remove(request)
+    if aborts and not keeps_aborted then return fail("aborted") end
+    local outcome = call(c, request, function(answers)
+      for i, answer in ipairs(answers) do answers[i] = { "send", answer[2], { answer[3], request[i][3] } } end
+      return answers
+    end)
+    return aborts and fail("aborted") or outcome
   end,
   poll = function(c, log)
     return call(c, { { "poll", log, positions[log] or 0 } }, function(answers)
@@ -100,7 +110,10 @@ return function(names, known, t)
     return { argv = { "/usr/bin/python3", "-S", cluster.here .. "/server.py", node.address, known, s.others, s.reads } }
   end
   t.ready = function(_, node) return tcp.connect(node.address, 7000) ~= nil end
-  t.open = function(cluster) return tcp.connect(cluster.nodes[1].address, 7000) end
+  t.open = function(cluster)
+    keeps_aborted = cluster.settings.others == "echo"
+    return tcp.connect(cluster.nodes[1].address, 7000)
+  end
   return t
 end
 END
@@ -191,6 +204,25 @@ check_hunts() {
     expect_said "target check finds a queue that loses its elements" 1 '^failed +enqueue '
 }
 
+check_producers() {
+    target producer 'send send-all poll' 'send poll'
+    target plain 'send poll' 'send poll'
+    run target check producer.lua --world sim
+    expect_said "target check tries the transactions of a producer" 0 '^ok +send-all '
+    run draw --target ./producer.lua --seed 1
+    expect_said "a hunt uses them" 0 'log \{.*transactional = '
+    run draw --target ./plain.lua --seed 1
+    expect "but only if the target has them" [ "$(grep -c transactional out.txt)" = 0 ]
+
+    echo 'return { nodes = 1, time = 1, min_ops = 1, workload = log { transactional = 0.8, aborts = 0.5 } }' >sends.lua
+    run run sends.lua --target ./producer.lua --seed 1
+    expect_status "committed and aborted transactions are valid" 0
+    run run sends.lua --target ./producer.lua:others=echo --seed 1
+    expect_said "a poll must not return an aborted message" 1 G1a
+    run run sends.lua --target ./plain.lua --seed 1
+    expect_said "a target without the operation is refused" 254 send-all
+}
+
 check_suites() {
     run test --target ./sql.lua --seed 1 --time 1 --max-unknown 100
     expect_said "the built-in scenarios have no usage error" 0 'leases.lua: it needs the step .range. of .txn.' \
@@ -243,6 +275,7 @@ check_suites() {
 echo 'return { time = 1, min_ops = 1, workload = supports "txn:cas" and bank {} or config { rate = 9 } }' >asks.lua
 case ${1:-trial} in
 trial) check_trial ;;
+producers) check_producers ;;
 hunts) check_hunts ;;
 suites) check_suites ;;
 esac
