@@ -30,8 +30,8 @@ default.replication.factor=3
 min.insync.replicas=2
 
 # Short timeouts, so that a short run has whole failovers.
-broker.heartbeat.interval.ms=500
-broker.session.timeout.ms=2000
+broker.heartbeat.interval.ms=250
+broker.session.timeout.ms=1000
 replica.lag.time.max.ms=2000
 replica.socket.timeout.ms=2000
 replica.fetch.backoff.ms=200

@@ -46,13 +46,22 @@ function workloads.log(given)
     count = count + 1
     return { "send", "log" .. random(o.logs), count }
   end
-  local function append()
-    -- Without transactions, the choice uses no random number, so that a seed keeps its run.
-    if o.transactional == 0 or random() >= o.transactional then return { f = "send", value = { message() } } end
+  local function append() return { f = "send", value = { message() } } end
+  local function transact()
     local steps = {}
     for i = 1, random(TRANSACTION_SENDS_MAX) do steps[i] = message() end
     if random() < o.aborts then steps[#steps + 1] = { "abort" } end
     return { f = "send-all", value = steps }
+  end
+  local senders = (o.clients + 1) // 2
+  local function sends()
+    local function part(fraction, make) return gen.rate(half == 0 and 0 or math.max(half * fraction, 0.001), make) end
+    if o.transactional == 0 then return gen.rate(half, append) end
+    if o.transactional == 1 or senders == 1 then
+      return gen.rate(half, function() return random() < o.transactional and transact() or append() end)
+    end
+    -- A fault can block each transaction for seconds. Plain sends have their own clients, so that they continue.
+    return common.reserve(senders // 2, part(o.transactional, transact), part(1 - o.transactional, append))
   end
   local function read_from(log, time) return { f = "poll", key = log, value = { { "poll" } }, time = time } end
   local function read() return read_from("log" .. random(o.logs)) end
@@ -71,7 +80,7 @@ function workloads.log(given)
     end,
     checks = { "log" },
     final = gen.each_client(read_to_end),
-    common.reserve((o.clients + 1) // 2, gen.rate(half, append), gen.rate(half, read)),
+    common.reserve(senders, sends(), gen.rate(half, read)),
   }
 end
 
