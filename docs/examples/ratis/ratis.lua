@@ -1,0 +1,9 @@
+return require "lib.raft_service" {
+  doc = "Apache Ratis in a key-value service",
+  command = { "./ratis-kv" },
+  offers = { "members", "learners", "transfer", "snapshot" },
+  timeouts = function(cluster) -- Ratis derives the heartbeat interval from the election timeout
+    local election = cluster.election_timeout or 0.5
+    return election, election / 2
+  end,
+}
