@@ -1,3 +1,4 @@
+-- The target file for Apache Ratis. README.md has the command that builds the service.
 return require "lib.raft_service" {
   doc = "Apache Ratis in a key-value service",
   command = { "./ratis-kv" },
