@@ -190,7 +190,7 @@ void check_log(const struct history *h, const struct check_options *o, struct ch
     result_start(out, "log");
     roles_find(h, "send poll txn assign subscribe crash debug-topic-partitions send-all", l.roles);
     for (uint32_t f = 0; f < FUNCTIONS_MAX; f++)
-        if (l.roles[f] == ROLE_DEBUG + 1) l.roles[f] = ROLE_SEND; /* `send-all` differs only for the target */
+        if (l.roles[f] == ROLE_SEND_ALL) l.roles[f] = ROLE_SEND; /* `send-all` differs only for the target */
     if (!history_trusted(h, out) || !roles_cover(h, l.roles, out)) return;
     element_table_start(&l.keys, h, &l.budget);
     element_table_start(&l.pairs, h, &l.budget);

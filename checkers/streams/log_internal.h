@@ -5,7 +5,16 @@
 
 #include "checkers/key_check.h"
 
-enum log_role { ROLE_SEND = 1, ROLE_POLL, ROLE_TXN, ROLE_ASSIGN, ROLE_SUBSCRIBE, ROLE_CRASH, ROLE_DEBUG };
+enum log_role {
+    ROLE_SEND = 1,
+    ROLE_POLL,
+    ROLE_TXN,
+    ROLE_ASSIGN,
+    ROLE_SUBSCRIBE,
+    ROLE_CRASH,
+    ROLE_DEBUG,
+    ROLE_SEND_ALL
+};
 
 /* The gravest first. */
 enum anomaly {
