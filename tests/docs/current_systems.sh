@@ -26,20 +26,31 @@ expect_same "the README has three commands" 3 "${#commands[@]}"
 capture bash -c "${commands[0]}"
 expect_status "it builds" 0
 [ "$status" -eq 0 ] || finish
+case $tool in
+go) expect_none "gofmt and go vet accept it" "$(gofmt -l . && CGO_ENABLED=0 go vet 2>&1)" ;;
+cargo) expect "rustfmt and clippy accept it" sh -c 'cargo fmt --check && cargo clippy -q --locked -- -D warnings' ;;
+esac
 
 run target check "$name.lua" --world sim
 expect_status "its target file passes the check" 0
-run run leader-kill --target "./$name.lua" --seed 1 --no-report
+short=(anything --target "./$name.lua" --seed 2 --set nodes=3 --set time=8 --set rate=20 --no-report)
+run run "${short[@]}"
 expect_status "a simulated run is valid" 0
 run replay last
 expect_said "and replays" 0 'the same as in the stored run'
 if can "the example $name in real time" local; then
-    run run leader-kill --target "./$name.lua" --world local --seed 1 --no-report
+    run run "${short[@]}" --world local
     expect_valid "a run in real time is valid"
 fi
 
 capture bash -c "${commands[1]}"
-expect_status "a hunt finds nothing with safe settings" 0
-capture bash -c "${commands[2]} --no-shrink"
+if [ "$name" = ratis ]; then
+    expect_said "a hunt finds the bug of Ratis" 1 'stale-read|nonlinearizable-read'
+    run run "$tree/docs/bugs/ratis-stale-read/scenario.lua" --target ./ratis.lua --seed 4 --no-report
+    expect_said "and so does the scenario of its report" 1 'why +Stale read'
+else
+    expect_status "a hunt finds nothing with safe settings" 0
+fi
+capture bash -c "${commands[2]}"
 expect_status "and catches the weak setting" 1
 finish

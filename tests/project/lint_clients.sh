@@ -50,11 +50,12 @@ run_checkstyle() { checkstyle -c "$settings/checkstyle.xml" "$@" 2>&1 | sed '/^S
 lint_java() {
     cp "$clients"/{java/src/main/java/harrow,projects/java}/*.java "$programs"/*.java "$tree/.clang-format" .
     cp "$tree"/docs/examples/ledger/*.java .
-    ! has clang-format 14 || judge Client.java 'class  A {}' clang-format --dry-run ./*.java
-    ! has checkstyle 8.36 || judge Client.java 'class lower {}' run_checkstyle ./*.java
+    mkdir built && cp "$tree"/docs/examples/{kafka,ratis/src}/*.java built # these need Maven to compile
+    ! has clang-format 14 || judge Client.java 'class  A {}' clang-format --dry-run ./*.java built/*
+    ! has checkstyle 8.36 || judge Client.java 'class lower {}' run_checkstyle ./*.java built/*
     ! has javac 17 || judge Client.java 'class A { List raw; }' javac -Xlint:all -Werror -d classes ./*.java
 }
-fix_java() { find "$clients" "$programs" "$tree/docs/examples/ledger" -name '*.java' -exec clang-format -i {} +; }
+fix_java() { find "$clients" "$programs" "$tree/docs/examples" -name '*.java' -exec clang-format -i {} +; }
 
 run_eslint() { eslint --no-eslintrc --format=unix --config "$settings/eslintrc.json" "$@"; }
 tsc_options=(--strict --allowJs --checkJs --target es2022 --module es2022 --moduleResolution node "$settings/node.d.ts")

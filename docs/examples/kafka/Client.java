@@ -127,7 +127,8 @@ public final class Client {
             try {
                 // This end includes open transactions, behind which there may be committed messages.
                 long end = admin.listOffsets(Map.of(log, OffsetSpec.latest()))
-                               .partitionResult(log).get(request.timeout().toMillis() / 2, TimeUnit.MILLISECONDS)
+                               .partitionResult(log)
+                               .get(request.timeout().toMillis() / 2, TimeUnit.MILLISECONDS)
                                .offset();
                 while (entries.isEmpty() && consumer.position(log) < end) {
                     if (System.nanoTime() > deadline) return Outcome.fail("no message, but the log has not ended");
@@ -176,8 +177,9 @@ public final class Client {
 
     public static void main(String[] args) throws IOException {
         Client client = new Client(args[0], args[1]);
-        Harrow.serve(Map.of("setup", client::setup, "send", client::send,
-                            "send-all", request -> client.session(request).sendAll(request),
+        Harrow.serve(Map.of("setup", client::setup, "send", client::send, "send-all",
+                            request
+                            -> client.session(request).sendAll(request),
                             "poll", request -> client.session(request).poll(request)));
     }
 }

@@ -30,7 +30,7 @@ final class Rehearsal {
         for (String id : List.of("1", "2")) {
             String address = "127.0.0." + id;
             Map<String, String> env = Map.of("ID", id, "ADDRESS", address, "PEERS", "1=127.0.0.1,2=127.0.0.2",
-                "ELECTION_MS", "500", "READS", "barrier", "SNAPSHOTS", "5");
+                                             "ELECTION_MS", "500", "READS", "barrier", "SNAPSHOTS", "5");
             File directory = Files.createTempDirectory(parent.toPath(), "rehearsal").toFile();
             urls.add("http://" + address + ":" + new Service(env, directory, peerPort).listen(address, 0));
         }

@@ -60,9 +60,13 @@ public final class Service {
         readsLocally = env.get("READS").equals("local");
         List<RaftPeer> peers = new ArrayList<>();
         Store.decode(env.get("PEERS").replace(',', '&')).forEach((id, address) -> peers.add(peer(id, address)));
-        server = RaftServer.newBuilder().setServerId(RaftPeerId.valueOf(env.get("ID")))
-            .setGroup(RaftGroup.valueOf(GROUP, peers)).setStateMachine(store)
-            .setProperties(properties(env, directory)).setOption(RaftStorage.StartupOption.RECOVER).build();
+        server = RaftServer.newBuilder()
+                     .setServerId(RaftPeerId.valueOf(env.get("ID")))
+                     .setGroup(RaftGroup.valueOf(GROUP, peers))
+                     .setStateMachine(store)
+                     .setProperties(properties(env, directory))
+                     .setOption(RaftStorage.StartupOption.RECOVER)
+                     .build();
         server.start();
         division = server.getDivision(GROUP);
     }
@@ -101,9 +105,14 @@ public final class Service {
     }
 
     private Answer submit(RaftClientRequest.Type type, String message) throws IOException {
-        return answerTo(server.submitClientRequest(RaftClientRequest.newBuilder().setClientId(client)
-            .setServerId(server.getId()).setGroupId(GROUP).setCallId(calls.incrementAndGet()).setType(type)
-            .setMessage(Message.valueOf(message)).build()));
+        return answerTo(server.submitClientRequest(RaftClientRequest.newBuilder()
+                                                       .setClientId(client)
+                                                       .setServerId(server.getId())
+                                                       .setGroupId(GROUP)
+                                                       .setCallId(calls.incrementAndGet())
+                                                       .setType(type)
+                                                       .setMessage(Message.valueOf(message))
+                                                       .build()));
     }
 
     private Answer read(String key) throws IOException {
@@ -124,8 +133,9 @@ public final class Service {
         List<RaftPeer> voters = new ArrayList<>(now.getCurrentPeers(RaftPeerRole.FOLLOWER));
         List<RaftPeer> learners = new ArrayList<>(now.getCurrentPeers(RaftPeerRole.LISTENER));
         var change = SetConfigurationRequest.Arguments.newBuilder()
-            .setMode(SetConfigurationRequest.Mode.COMPARE_AND_SET)
-            .setServersInCurrentConf(List.copyOf(voters)).setListenersInCurrentConf(List.copyOf(learners));
+                         .setMode(SetConfigurationRequest.Mode.COMPARE_AND_SET)
+                         .setServersInCurrentConf(List.copyOf(voters))
+                         .setListenersInCurrentConf(List.copyOf(learners));
 
         voters.removeIf(peer -> peer.getId().toString().equals(id));
         learners.removeIf(peer -> peer.getId().toString().equals(id));
@@ -195,27 +205,29 @@ public final class Service {
         }
         byte[] body = answer.body.getBytes(UTF_8);
         exchange.sendResponseHeaders(answer.status, body.length == 0 ? -1 : body.length);
-        try (exchange) {
-            exchange.getResponseBody().write(body);
-        }
-    }
+                try (exchange) {
+                    exchange.getResponseBody().write(body);
+                }
+            }
 
-    /** Returns the port, which the system chooses if the given one is 0. */
-    int listen(String address, int port) throws IOException {
-        HttpServer http = HttpServer.create(new InetSocketAddress(address, port), 128);
-        http.setExecutor(Executors.newCachedThreadPool());
-        http.createContext("/", this::handle);
-        http.start();
-        return http.getAddress().getPort();
-    }
+            /** Returns the port, which the system chooses if the given one is 0. */
+            int listen(String address, int port) throws IOException {
+                HttpServer http = HttpServer.create(new InetSocketAddress(address, port), 128);
+                http.setExecutor(Executors.newCachedThreadPool());
+                http.createContext("/", this::handle);
+                http.start();
+                return http.getAddress().getPort();
+            }
 
-    public static void main(String[] args) {
-        try {
-            if (args.length > 0 && args[0].equals("rehearse")) Rehearsal.run(new File(args[1]));
-            else new Service(System.getenv(), new File("raft"), 7000).listen(System.getenv("ADDRESS"), 8080);
-        } catch (Exception e) { // the threads of Ratis would keep the process alive
-            Thread.currentThread().getThreadGroup().uncaughtException(Thread.currentThread(), e);
-            Runtime.getRuntime().halt(1);
-        }
+            public static void main(String[] args) {
+                try {
+                    if (args.length > 0 && args[0].equals("rehearse"))
+                        Rehearsal.run(new File(args[1]));
+                    else
+                        new Service(System.getenv(), new File("raft"), 7000).listen(System.getenv("ADDRESS"), 8080);
+                } catch (Exception e) { // the threads of Ratis would keep the process alive
+                    Thread.currentThread().getThreadGroup().uncaughtException(Thread.currentThread(), e);
+                    Runtime.getRuntime().halt(1);
+                }
+            }
     }
-}

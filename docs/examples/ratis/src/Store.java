@@ -66,8 +66,8 @@ final class Store extends BaseStateMachine {
     /** Returns the fields of GET /status that must come from one instant. */
     synchronized String status() {
         TermIndex applied = getLastAppliedTermIndex();
-        return "\"applied\": " + applied.getIndex() + ", \"applied_term\": " + applied.getTerm() + ", \"hash\": \""
-            + values.hashCode() + "\"";
+        return "\"applied\": " + applied.getIndex() + ", \"applied_term\": " + applied.getTerm() + ", \"hash\": \"" +
+            values.hashCode() + "\"";
     }
 
     @Override
@@ -95,8 +95,8 @@ final class Store extends BaseStateMachine {
     }
 
     private static String describe(RaftPeerProto peer, boolean learner) {
-        return "{\"id\": " + peer.getId().toStringUtf8() + ", \"address\": \"" + peer.getAddress().split(":")[0]
-            + "\", \"learner\": " + learner + "}";
+        return "{\"id\": " + peer.getId().toStringUtf8() + ", \"address\": \"" + peer.getAddress().split(":")[0] +
+            "\", \"learner\": " + learner + "}";
     }
 
     @Override
