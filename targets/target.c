@@ -607,6 +607,7 @@ bool target_supports(const struct target *t, const char *feature) {
     if (strcmp(feature, "slow_minority") == 0) return !t->protocol || !t->protocol->waits_for_all;
     if (strcmp(feature, "follower_reads") == 0) return t->protocol && t->protocol->reads_elsewhere;
     if (is_ordered_feature(feature)) return !t->partial_order;
-    if (strcmp(feature, "lock") == 0) return false; /* the store has no lock service */
+    if (strcmp(feature, "lock") == 0) return false;     /* the store has no lock service */
+    if (strcmp(feature, "send-all") == 0) return false; /* its logs are made of `txn` */
     return strncmp(feature, "survives_", strlen("survives_")) != 0;
 }

@@ -213,6 +213,8 @@ check_producers() {
     expect_said "a hunt uses them" 0 'log \{.*transactional = '
     run draw --target ./plain.lua --seed 1
     expect "but only if the target has them" [ "$(grep -c transactional out.txt)" = 0 ]
+    run draw --target raft --seed 1 --set workload=log
+    expect_said "which the bundled store has not" 0 'log \{ clients = [0-9]+, rate = [0-9]+ \}'
 
     echo 'return { nodes = 1, time = 1, min_ops = 1, workload = log { transactional = 0.8, aborts = 0.5 } }' >sends.lua
     run run sends.lua --target ./producer.lua --seed 1

@@ -35,11 +35,11 @@ struct minority_writes {
     size_t asked, lost, unknown;
 };
 
-/* A broker's own operations have no class, because harrow cannot make up a probe for them. But these two are writes. */
+/* A broker's own operations have no class, because harrow cannot make up a probe for them. But these are writes. */
 static bool is_write(const struct history *h, const struct request *r) {
     if (r->class != REQUEST_OTHER || r->op >= h->count) return r->class == REQUEST_WRITE;
     const char *name = history_function_name(h, h->f[r->op]);
-    return strcmp(name, "enqueue") == 0 || strcmp(name, "send") == 0;
+    return strcmp(name, "enqueue") == 0 || strcmp(name, "send") == 0 || strcmp(name, "send-all") == 0;
 }
 
 static struct minority_writes count_writes(const struct timeline *t) {
