@@ -204,7 +204,7 @@ static void print_hunt(const struct cli *c, json_t *hunt) {
                  plural((uint64_t)runs), json_integer_at(more, "first_seed"), seconds,
                  json_number_at(hunt, "schedules_per_minute"), json_number_at(hunt, "events") / seconds,
                  json_integer_at(more, "ops_ok"));
-    if (!c->quiet) cpu_print(out, json_object_get(hunt, "cpu_seconds"), json_number_at(hunt, "seeds_per_cpu_minute"));
+    if (!c->quiet) cpu_print(out, json_object_get(more, "cpu"), json_number_at(hunt, "seeds_per_cpu_minute"));
     findings_print(out, json_object_get(hunt, "findings"));
     if (json_true_at(hunt, "interrupted")) fprintf(out, "interrupted\n");
     if (failed) cli_print_text(c, "results.causes", hunt);

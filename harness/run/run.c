@@ -130,7 +130,7 @@ static struct outcome judge_and_store(struct runner *r, const struct attempt *a,
     bool has_unready_node = r->world->activity.never_ready;
     uint64_t cpu_before_ns = clock_ns(CLOCK_PROCESS_CPUTIME_ID);
     judge_run(r, out);
-    json_t *own = json_object_get(out->cpu, "harrow"); /* the world has counted up to the checks */
+    json_t *own = json_object_get(out->cpu, CPU_HARROW); /* the world has counted up to the checks */
     json_real_set(own, json_real_value(own) + ns_to_seconds(clock_ns(CLOCK_PROCESS_CPUTIME_ID) - cpu_before_ns));
     struct outcome x = {.may_be_wedged = out->verdict == VERDICT_UNKNOWN && is_silent_under_faults(r),
                         .doubts_start = has_unready_node && out->verdict != VERDICT_VALID && !r->interrupted_ns};

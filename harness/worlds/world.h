@@ -289,6 +289,9 @@ struct roster {               /* what the run has decided about the nodes; a wor
     uint64_t fault_ended_ns[NODES_MAX]; /* when a fault of the node or of one of its links last ended, or 0 */
 };
 
+#define CPU_KERNEL "simulated kernel" /* the two keys of world_activity.cpu that divide harrow's own time */
+#define CPU_HARROW "harrow"
+
 struct world_activity {          /* what the nodes have done; the run only reads it */
     uint64_t queued_until_ns;    /* in simulated time: when the last message leaves the queue of a rate limit */
     uint32_t vacant;             /* mask of the places without a node; faults have no effect on them */
@@ -307,7 +310,7 @@ struct world_activity {          /* what the nodes have done; the run only reads
     struct metric_points metrics;  /* and this one */
     struct node_failure *failures; /* in the order of time; the world owns them */
     size_t failures_count, failures_capacity;
-    json_t *cpu;          /* of services in simulated time, at the end: the CPU seconds by program; the world owns it */
+    json_t *cpu;          /* of the simulated kernel, at the end: the CPU seconds by program; the world owns it */
     bool has_assertions;  /* a node has reported the result of an assertion */
     struct node_mistake { /* how a node program broke Maelstrom's protocol; the world owns the texts */
         char *text, *last_lines; /* each may be NULL */

@@ -192,7 +192,8 @@ static json_t *joined_warnings(const struct run_result *r) {
  *| @option virtual_seconds seconds -- the length of the run in simulated time
  *| @option wall_seconds seconds -- the real time that the run took
  *| @option cpu_seconds object = absent -- for third-party programs in simulated time: the real CPU time of each
- *|   program, of the `simulated kernel`, and of the rest of `harrow`
+ *|   program and of `harrow`
+ *| @option kernel_cpu_seconds seconds = absent -- the part of harrow's CPU time that its simulated kernel took
  *| @option events integer -- the number of events
  *| @option trace_hash string -- the hash of the trace, in hexadecimal
  *| @option report string -- the path of the report, or null
@@ -241,7 +242,7 @@ void run_result_json(const struct run_result *r, const struct run_options *o, st
         json_boolean(!world_is_real_time(o->world) && !findings_first(r->findings, FINDING_NOT_REPEATABLE)));
     json_object_set_new(root, "virtual_seconds", json_real(r->virtual_seconds));
     json_object_set_new(root, "wall_seconds", json_real(r->wall_seconds));
-    if (r->cpu) json_object_set(root, "cpu_seconds", r->cpu);
+    if (r->cpu) cpu_add_json(root, r->cpu);
     json_object_set_new(root, "events", json_integer((json_int_t)r->events));
     json_object_set_new(root, "trace_hash", json_sprintf("%016lx", r->trace_hash));
     json_object_set_new(root, "report", json_text_or_null(r->report_path));

@@ -71,6 +71,17 @@ double cpu_total_seconds(json_t *cpu) {
     return total;
 }
 
+void cpu_add_json(json_t *root, json_t *cpu) {
+    json_t *all = json_copy(cpu);
+    json_object_set_new(root, "cpu_seconds", all);
+    if (!json_object_get(cpu, CPU_KERNEL)) return;
+
+    double kernel = json_number_at(cpu, CPU_KERNEL);
+    json_object_del(all, CPU_KERNEL);
+    json_object_set_new(all, CPU_HARROW, json_real(json_number_at(cpu, CPU_HARROW) + kernel));
+    json_object_set_new(root, "kernel_cpu_seconds", json_real(kernel));
+}
+
 void cpu_print(FILE *out, json_t *cpu, double seeds_per_minute) {
     double total = cpu_total_seconds(cpu);
     if (total < CPU_SHOWN_SECONDS) return;

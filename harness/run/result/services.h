@@ -14,7 +14,8 @@ struct run_result;
 void services_note(const struct target *t, struct run_result *out); /* of what harrow changed or ignored */
 
 json_t *failure_groups_json(const struct failure_groups *all);
-double cpu_total_seconds(json_t *cpu); /* `cpu` is as in struct run_result, and may be NULL */
+double cpu_total_seconds(json_t *cpu);        /* `cpu` is as in struct run_result, and may be NULL */
+void cpu_add_json(json_t *root, json_t *cpu); /* in JSON, harrow's time includes that of the simulated kernel */
 /* Prints a line with the programs that took the most CPU time, unless all took little. The rate is 0 for one run. */
 void cpu_print(FILE *out, json_t *cpu, double seeds_per_minute);
 

@@ -448,9 +448,9 @@ static void add_application(const struct hunt *h, json_t *root) {
 static void add_cpu(const struct hunt *h, json_t *root) {
     uint64_t runs;
     json_t *cpu = coverage_cpu(h->coverage, &runs);
-    if (runs || target_of(h->options.target)->services.count) json_object_set(root, "cpu_seconds", cpu);
+    if (runs || target_of(h->options.target)->services.count) cpu_add_json(root, cpu);
     if (runs) json_object_set_new(root, "seeds_per_cpu_minute", json_real((double)runs / cpu_total_seconds(cpu) * 60));
-    json_decref(cpu);
+    json_object_set_new(json_object_get(root, UNPRINTED), "cpu", cpu);
 }
 
 /* If nothing succeeded, the cause is not in single operations. */
@@ -488,6 +488,7 @@ static json_t *untested_json(const struct hunt *h) {
  *| @option findings object[] -- as in `run-json`, each with its number of `seeds`
  *| @option test_failures object[] = absent -- as in `run-json`, but it counts seeds
  *| @option cpu_seconds object = absent -- as in `run-json`, summed over the first run of each seed
+ *| @option kernel_cpu_seconds seconds = absent -- the same for that key
  *| @option seeds_per_cpu_minute number = absent -- the number of those runs per minute of `cpu_seconds`
  *| @option untested string[] -- the operations that never succeeded, or that nothing exercised the application
  *| @option moments object -- the number of runs that reached each moment

@@ -194,8 +194,8 @@ static void add_cpu_uses(struct simulated *s) {
     size_t count;
     for (const struct kernel_cpu_use *u = kernel_cpu_uses(s->kernel, &count); count--; u++)
         add_cpu_seconds(all, xformat("%s in %s", u->program, group_of_host(s, u->host)), u->used_ns);
-    add_cpu_seconds(all, xstrdup("simulated kernel"), s->kernel_used_ns);
-    add_cpu_seconds(all, xstrdup("harrow"), clock_ns(CLOCK_PROCESS_CPUTIME_ID) - s->own_cpu_ns - s->kernel_used_ns);
+    add_cpu_seconds(all, xstrdup(CPU_KERNEL), s->kernel_used_ns);
+    add_cpu_seconds(all, xstrdup(CPU_HARROW), clock_ns(CLOCK_PROCESS_CPUTIME_ID) - s->own_cpu_ns - s->kernel_used_ns);
 }
 
 static void add_final_samples(struct host *h) {
