@@ -75,8 +75,9 @@ function workloads.log(given)
   return generator {
     clients = o.clients,
     recipes = { send = send, poll = poll },
-    last_call = function(_, number, reads)
-      return reads and read_from("log1") or { f = "send", value = { { "send", "log1", number } } }
+    last_call = function(op, number, reads)
+      if reads then return read_from("log1") end
+      return { f = op.f == "send-all" and op.f or "send", value = { { "send", "log1", number } } }
     end,
     checks = { "log" },
     final = gen.each_client(read_to_end),
