@@ -245,6 +245,12 @@ struct check_result exits_check(const struct facts *f) {
     return out;
 }
 
+/* harrow expects a thread to end with its connection, and gives such a report no headline. */
+static bool is_lost_connection(const struct node_failure *failure) {
+    const struct failure_place *place = &failure->place;
+    return failure->kind != FAILURE_LINE && place->is_expected && place->cause && !place->headline;
+}
+
 static struct check_result describe_failure(const struct facts *f, const char *name, struct range unexcused,
                                             const struct node_failure *failure) {
     const char *text = history_text(f->history, failure->text);
@@ -258,6 +264,8 @@ static struct check_result describe_failure(const struct facts *f, const char *n
     const struct failure_place *place = &failure->place;
     if (place->headline && !strstr(place->headline, text))
         detail_append(&out, ": %.400s", place->headline);
+    else if (is_lost_connection(failure))
+        detail_append(&out, ": %s", place->cause);
     else if (place->stack)
         detail_append(&out, " at %.*s", (int)strcspn(place->stack, "\n"), place->stack);
     if (failure->place.cause)
@@ -286,7 +294,8 @@ static struct check_result judge_failures(const struct facts *f, const char *nam
     if (!excused) return NOTHING_TO_REPORT;
 
     struct check_result out = describe_failure(f, name, count, excused);
-    detail_append(&out, ", which %s explains", failure_excuse(f, excused));
+    detail_append(&out, ", which %s explains",
+                  is_lost_connection(excused) ? "a lost connection" : failure_excuse(f, excused));
     result_left_out(&out, excused_count - 1, "failures after that", "also explained");
     out.weakened = true;
     return out;

@@ -135,7 +135,7 @@ END
     expect_run "a target may expect exceptions" 0 'logs +valid .*may_crash explains'
     sed 's/^def apply.*/def apply(): raise BrokenPipeError/; s/apply, elect/[apply]/' threads.py >main.py
     try "exec python3 -S \$here/main.py"
-    expect_run "a thread may end with its connection" 0 'logs +valid .*BrokenPipeError'
+    expect_run "a thread may end with its connection" 0 'logs +valid .*BrokenPipeError, which a lost connection'
     sed 's/^time.sleep.*/time.sleep(0.2); [][1]/' threads.py >main.py
     try "exec python3 -S \$here/main.py" 'may_crash = { "KeyError", "in elect" },'
     expect_cause "which excuse no exit just after them" "$crashed main.py in <module>: IndexError"
@@ -191,6 +191,8 @@ check_start() {
     done
     try "[ \$1 = 3 ] && exec \$here/crashes main assert" "$never" 'nodes = 3,'
     expect_run "or the first exit" 254 'did not start: n3 died of signal 6.*Assertion'
+    run hunt s.lua --target ./store.lua --seeds 1 --no-report
+    expect_says "a hunt says that this crash came before the run" "$out$err" 'found +seed 1: .*cluster did not start'
 }
 
 world=sim
