@@ -3,7 +3,6 @@
  * a later fault. While a nemesis waits for a moment, it also reads after each step of simulated time. */
 #include "harness/worlds/cluster/internal.h"
 
-#include <ctype.h>
 #include <dirent.h>
 #include <fcntl.h>
 #include <fnmatch.h>
@@ -400,63 +399,13 @@ static void on_log_line(struct cluster *c, const struct followed_file *log, stru
     }
 }
 
-enum log_level { LEVEL_NONE, LEVEL_BELOW_ERROR, LEVEL_ERROR };
-
-/* Each word of the list has a space on both sides. */
-static bool is_among(const char *list, const char *word, size_t size) {
-    char padded[16];
-    return snprintf(padded, sizeof padded, " %.*s ", (int)size, word) < (int)sizeof padded && strcasestr(list, padded);
-}
-
-/* Whether the word is set off like a level: INFO, [Note], info between tabs, "I |", or glog's I0105 at the start. */
-static bool is_set_off(const char *line, const char *word, size_t size) {
-    bool is_upper = strspn(word, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") == size;
-    if (size == 1) return is_upper && ((word == line && isdigit((uint8_t)word[1])) || strncmp(word + 1, " |", 2) == 0);
-    return is_upper || (word > line && (word[-1] == '[' || word[-1] == '\t') && strchr("]\t", word[size]));
-}
-
-/* Returns the first level in the line. The value of a key, as in level=info or "s":"I", counts anywhere. Any other word
- * counts only up to `message`, because "failed to send INFO" has no level. */
-static enum log_level level_of(const char *line, const char *message) {
-    bool follows_key = false;
-    for (const char *word = line; *word;) {
-        size_t size = 0;
-        while (isalpha((uint8_t)word[size])) size++;
-        if (!size) {
-            word++;
-            continue;
-        }
-
-        if (follows_key || (word <= message && is_set_off(line, word, size))) {
-            if (is_among(" e f c err error fatal crit critical severe panic emerg ", word, size)) return LEVEL_ERROR;
-            if (is_among(" d i w trace debug info note notice log warn warning ", word, size)) return LEVEL_BELOW_ERROR;
-        }
-        follows_key = is_among(" level lvl severity s ", word, size) && (word[size] == '=' || word[size] == '"');
-        word += size;
-    }
-    return LEVEL_NONE;
-}
-
-/* The line's own level decides. Without one, its words do, unless it is indented and so continues another line. */
-static bool looks_like_error(const char *line) {
-    static const char *const words[] = {"error", "fatal", "exception", "failed", "cannot ", "can't ", "unable to "};
-    const char *first = line + strlen(line);
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
-        const char *found = strcasestr(line, words[i]);
-        if (found && found < first) first = found;
-    }
-
-    enum log_level level = level_of(line, first);
-    return level == LEVEL_NONE ? *first && !isblank((uint8_t)*line) : level == LEVEL_ERROR;
-}
-
 /* This only chooses the line that an error message quotes. */
 static void note_first_error(struct cluster *c, const struct followed_file *log, struct bytes line) {
     struct inside *in = c->inside;
     if (c->start_ns || *in->first_error.text) return;
     line = without_colours(line, &in->plain);
     char *text = xformat("%.*s", (int)MIN(line.size, QUOTED_BYTES_MAX), (const char *)line.data);
-    if (looks_like_error(text))
+    if (log_line_is_error(text))
         error_set(&in->first_error, "%s: %.*s", node_name(log->node).text, QUOTED_BYTES_MAX, message_text(line).text);
     free(text);
 }

@@ -12,6 +12,7 @@
  *   clients.c        the clients of third-party nodes
  *   inside.c         follows the logs and assertions of third-party nodes
  *   crashes.c        names their exits and failures by the place in the program
+ *   log_levels.c     guesses which lines of their logs are errors
  *   log_times.c      gives the lines of all logs their times
  *   metrics.c        records the nodes' own metrics
  *   bundled.c        the driver for the bundled protocols, whose nodes speak harrow's wire protocol
@@ -359,6 +360,8 @@ struct exit_evidence;
 struct failure_place crashes_place(struct cluster *c, struct crash_names *names, struct exit_evidence evidence,
                                    int signal, const struct process_crash *crash, bool *is_runtime_error);
 void crashes_close(struct cluster *c);
+
+bool log_line_is_error(const char *line); /* log_levels.c */
 
 /* log_times.c */
 int log_times_open(struct cluster *c, struct error *e);
