@@ -51,6 +51,18 @@ check_own_code() {
     expect_refused "a pattern must be in a list" 'include' hunt short.lua --target ./wrong.lua --seeds 1
 }
 
+check_many_packages() {
+    seq 21 | sed 's|.*|#line 1 "package&/code.c"\nint function&(void) { return &; }|' >many.c
+    echo 'int main(void) { return function1(); }' >>many.c
+    gcc -g -o many many.c
+    target all '' HERE/many
+    hunt all --seeds 1
+    expect_says "a program with many packages gets a hint" "$(saved all .notes)" 'coverage.include'
+    target own 'include = { "*package1*" }' HERE/many
+    hunt own --seeds 1
+    expect_none "but not if the target file chooses some" "$(saved own .notes | grep coverage.include)"
+}
+
 check_stripped_programs() {
     objcopy --only-keep-debug work work.debug
     objcopy --strip-all --add-gnu-debuglink=work.debug work stripped
@@ -155,6 +167,7 @@ gcc -g -O0 -shared -fPIC -o libwork.so "$servers/library.c"
 gcc -g -O0 -pthread -fPIE -pie -o work "$servers/work.c" -L. -lwork -Wl,-rpath,"$PWD"
 check_against_gcov
 check_own_code
+check_many_packages
 check_stripped_programs
 check_several_programs
 check_jump_tables

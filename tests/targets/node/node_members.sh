@@ -246,7 +246,7 @@ check_single_founder() {
     change "and gets a vote" "n1:voter n2:voter" add "$(peer 2)"
     end 1
     fails "its new directory gives way to the node that joined" 2 'calls itself n2 has known n1' \
-        node --id 1 --peers "$(peer 1)" --clients "$(client 1)" --protocol "$protocol" --data typo
+        node --id 1 --peers "$(peer 1)" --clients "$(client 1)" --protocol "$protocol" --data "typo-$protocol"
     launch 1 --peers "$(peer 1)" --clients "$(client 1)"
     change "the founder leaves" n2:voter remove 1
     end 1

@@ -219,9 +219,8 @@ LUA
         >"$temporary/once.lua"
     run run "$temporary/once.lua" "${target[@]}"
     expect_status "a store that cannot be started again makes the run invalid" 1
-    expect_found "and the reason is how it ended, and how often that was tried" \
-        '^why +recovers: n1 .*exited by itself with status 1, and again after each of [0-9]+ restarts.*start once' \
-        "$(cat out.txt)"
+    expect_says "and the reason is how it ended, and how often that was tried" "$out" \
+        '^why +recovers: n1 .*exited by itself with status 1, and again after each of [0-9]+ restarts.*start once'
 }
 
 # What this machine does wrong is not blamed on the system: its disk runs full, a stranger kills a node.

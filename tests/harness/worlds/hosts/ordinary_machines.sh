@@ -143,7 +143,8 @@ check_namespaces() {
         in_shell "$none" run idle.lua --target ./user.lua --world $world
         expect_run "$world: a target with a user of its own needs them for root, too" 254 'user.max_user_namespaces'
     done
-    in_shell "$without_fuse" hunt --target ./node.lua --seeds 1..1 --set workload=register --set time=1 --no-shrink
+    sed 's/operations = {/& write = function() return fail("no") end,/' node.lua >hunted.lua
+    in_shell "$without_fuse" hunt --target ./hunted.lua --seeds 1..1 --set workload=register --set time=1 --no-shrink
     expect_says "a hunt without FUSE says what it leaves out" "$out" '^note +power losses are left out'
     run_node "$without_fuse" certain.lua --without power
     expect_run "--without makes FUSE unnecessary" 0
