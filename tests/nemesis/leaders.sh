@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A role selects the node that has it, also among separate services. If harrow has to guess, the result says so.
 #
-# Tier: ci
+# Tier: nightly
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # `explain`, the reason of a run and its pages begin with the time and the fault of a planted outage or slowdown.
 # `diagnosis.sh FIRST LAST` plants each kind of trouble with these seeds.
-# Tier: ci
+# Tier: nightly
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Outside CI, the results of runs fit a screen of 30 lines and 120 columns even in a pipe. Tables are as long as they
 # need to be. Errors suggest the nearest name.
-# Tier: ci
+# Tier: nightly
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 # shellcheck source=tests/table.bash

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # What a declared shape promises is checked, even if the target file has no `failover`. The systems are scripted.
 # Tier: check
-# Tier: ci measured
+# Tier: nightly measured
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

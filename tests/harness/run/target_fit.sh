@@ -4,7 +4,7 @@
 # Tier: check trial
 # Tier: check producers
 # Tier: ci real-time hunts
-# Tier: ci suites
+# Tier: nightly suites
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 can "what a target can do" programs || finish
@@ -233,6 +233,9 @@ check_producers() {
         nemesis = timeline { { "pause", at = 0.35, lasts = 0.1, nodes = 1 } } }' >aborts.lua
     run run aborts.lua --target ./producer.lua --seed 1 --verbose
     expect_says "aborts that the workload asks for are no outage" "$out" '^ +recovers +valid'
+    sed 's/aborts = 0.5/aborts = 1/' sends.lua >no_commit.lua
+    run run no_commit.lua --target ./producer.lua --seed 1 --verbose
+    expect_said "if no transaction commits, a last call is one" 0 '.send-all. was served only after'
     run run sends.lua --target ./plain.lua --seed 1
     expect_said "a target without the operation is refused" 254 send-all
 }

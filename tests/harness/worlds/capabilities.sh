@@ -5,8 +5,8 @@
 # `harrow run` must refuse those that it leaves out, with the table's message. supports() must agree with both.
 #
 #     capabilities.sh WORLD TARGET...
-# Tier: ci sim raft epaxos process program
-# Tier: nightly sim file services
+# Tier: ci sim raft program
+# Tier: nightly sim epaxos process file services
 # Tier: nightly real-time local raft epaxos process program file services
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # shellcheck source=tests/program.bash

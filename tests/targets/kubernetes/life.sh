@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Under faults, the pods of manifests behave as they do in Kubernetes (docs/reference/kubernetes.md#pods).
 # Tier: ci owners sim
-# Tier: ci services sim
+# Tier: nightly services sim
 # Tier: ci sidecars sim
 # Tier: nightly real-time owners local
 # Tier: nightly real-time services local

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # The slips of an operator of `harrow node`, with each protocol in the arguments. The node refuses a slip with status 2
 # and leaves its directory as it was, or it goes on. Either way, the cluster loses no acknowledged write.
-# Tier: ci real-time raft epaxos
-# Tier: nightly real-time pbft multipaxos paxos vr zab chain vr:disk=none
+# Tier: ci real-time raft
+# Tier: nightly real-time epaxos pbft multipaxos paxos vr zab chain vr:disk=none
 # shellcheck disable=SC2317
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"

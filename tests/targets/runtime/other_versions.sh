@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Shipped targets adapt to versions of their systems that Debian 12 does not have. Scripts stand in for those servers,
 # and print how they were started; or a wrapper of the target file changes the answers.
-# Tier: ci
+# Tier: nightly
 # shellcheck source=tests/program.bash disable=SC2016 # the programs' shells expand the variables
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 can "other versions" 'local|programs' || finish

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A latency report gives the availability, the outages and the surges that a server was scripted to have.
 # `calibration.sh FIRST LAST` runs the scripts of these seeds.
-# Tier: ci
+# Tier: nightly
 # shellcheck source=tests/program.bash
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"

@@ -3,7 +3,7 @@
 #
 #     matrix.sh                         a sample of the cells, as the runner says
 #     matrix.sh FIRST LAST [PATTERN]    these seeds of all cells, or of those whose "FORM SUBJECT DEFECT" matches
-# Tier: ci no-coverage
+# Tier: nightly no-coverage
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # shellcheck source=tests/program.bash
 . "$here/../../program.bash"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A server always fails after a pause, and in a third of the runs without one. harrow explain may call the pause needed
 # only as often as it states: once in 50 times.
-# Tier: ci
+# Tier: nightly
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 

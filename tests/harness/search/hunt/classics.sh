@@ -2,7 +2,7 @@
 # A hunt makes the classic experiments early, gives a target only those that it promises to survive, and judges them.
 #
 # Tier: check draws
-# Tier: ci finds
+# Tier: nightly finds
 # Tier: nightly correct
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # For real programs, --write has a budget of CPU time, so it can measure a rare failure of a cheap system.
 #
-# Tier: ci
+# Tier: nightly
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 can "tests of real programs" 'local|programs' || finish

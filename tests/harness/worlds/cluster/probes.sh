@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The probes of a pod have the kubelet's timing and effects, and hunts delete pods
 # (docs/reference/kubernetes.md#pods).
-# Tier: ci
+# Tier: nightly
 # shellcheck disable=SC2016
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"

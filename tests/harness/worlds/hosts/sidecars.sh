@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Each container of a pod has its own files and processes, and they share volumes, memory and the network. A fault of a
 # container reaches only that one, and a fault of the node reaches all (docs/reference/kubernetes.md#pods).
-# Tier: ci sim
+# Tier: nightly sim
 # Tier: ci real-time local
 # shellcheck disable=SC2016
 # shellcheck source=tests/program.bash
