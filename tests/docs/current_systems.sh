@@ -33,6 +33,8 @@ esac
 run target check "$name.lua" --world sim
 expect_status "its target file passes the check" 0
 short=(anything --target "./$name.lua" --seed 2 --set nodes=3 --set time=8 --set rate=20 --no-report)
+# Generated faults can trigger the bugs of Ratis. No seed is safe, because a JVM's run depends on its class archive.
+[ "$name" != ratis ] || short=(leader-kill "${short[@]:1}" --set time=12 --set min_ops=50)
 run run "${short[@]}"
 expect_status "a simulated run is valid" 0
 run replay last
