@@ -34,7 +34,21 @@ run target check "$name.lua" --world sim
 expect_status "its target file passes the check" 0
 short=(anything --target "./$name.lua" --seed 2 --set nodes=3 --set time=8 --set rate=20 --no-report)
 # Generated faults can trigger the bugs of Ratis. No seed is safe, because a JVM's run depends on its class archive.
-[ "$name" != ratis ] || short=(leader-kill "${short[@]:1}" --set time=12 --set min_ops=50)
+# The fault must outlast an election on a busy machine, or the run has no evidence of service during it.
+if [ "$name" = ratis ]; then
+    cat >kill.lua <<'EOF'
+return {
+  nodes = 3, time = 14, min_ops = 50,
+  workload = register { keys = 8, clients = 10, rate = 20 },
+  nemesis = function(cluster)
+    sleep(2)
+    cluster:during(process.kill("leader"), 10)
+  end,
+  checks = { linearizable(), new_leader {}, majority_serves {} },
+}
+EOF
+    short=(kill.lua --target ./ratis.lua --seed 2 --no-report)
+fi
 run run "${short[@]}"
 expect_status "a simulated run is valid" 0
 run replay last
