@@ -2,7 +2,7 @@
 #
 # One set of rules builds every variant; a variant is a few settings and a folder of its own:
 #     make                                                      build/harrow, gcc -O2
-#     make BUILD=build/clang CC=clang OPT=-O0                   build/clang/harrow
+#     make BUILD=build/clang CC=clang-22 OPT=-O0                   build/clang/harrow
 #     make BUILD=build/asan SANITIZE=address,undefined          build/asan/harrow
 # A folder is rebuilt when its settings change. compiler.mk has the flags of the compiler and the linker.
 
@@ -218,6 +218,8 @@ $(embedded): base/embed.sh $(descriptions) $(embedded_files) $(BUILD)/files
 stamp = @mkdir -p $(@D) && { printf '%s\n' '$(1)' | cmp -s - $@ || printf '%s\n' '$(1)' >$@; }
 
 $(BUILD)/flags: FORCE
+	@$(CC) $(language_flags) -E -x c /dev/null >/dev/null || \
+		{ echo "harrow needs a compiler for C23, such as GCC 16 or clang 22; name it with CC=" >&2; exit 1; }
 	@pkg-config --print-errors --exists '$(PACKAGES_LEAST)' && $(has_http_parser) || \
 		{ echo "libraries are missing or too old (see above); 'make deps' installs them" >&2; exit 1; }
 	$(call stamp,$(compile) $(library_flags) $(inline_flags) $(TEST_OPT))

@@ -40,6 +40,7 @@ runs:
       run: |
         if ! "$FOLDER/harrow" --version 2>/dev/null; then
           cd "$GITHUB_ACTION_PATH"
+          gcc -std=c23 -E -x c /dev/null >/dev/null 2>&1 || export CC=gcc-14 # the default of Ubuntu 24.04 lacks C23
           make -j"$(nproc)" build/harrow
           install -D -t "$FOLDER" build/harrow
         fi

@@ -2,10 +2,10 @@
 
 # The variants that the checks build in addition to the default one.
 VARIANT_gcc-O0 := CC=gcc OPT=-O0
-VARIANT_clang-O2 := CC=clang OPT=-O2
+VARIANT_clang-O2 := CC=clang-22 OPT=-O2
 # Tracing comparisons guides a long search of the fuzzers, but slows all tests down.
 unguided := -fno-sanitize-coverage=trace-cmp,stack-depth,indirect-calls
-VARIANT_sanitize := CC=clang OPT=-O1 SANITIZE=fuzzer-no-link,address,undefined \
+VARIANT_sanitize := CC=clang-22 OPT=-O1 SANITIZE=fuzzer-no-link,address,undefined \
 	CFLAGS="-gline-tables-only $(if $(HARROW_GUIDED),,$(unguided))"
 # Atomic counters would make the simulator several times slower. At -O1, gcc warns about dead branches.
 VARIANT_coverage := CC=gcc OPT=-O1 \
@@ -33,7 +33,7 @@ warning_flags := -Wall -Wextra -Wno-missing-field-initializers -Wno-unused-param
 copy_flags := $(shell $(CC) -mstringop-strategy=libcall -E -x c /dev/null >/dev/null 2>&1 && \
 	echo -mstringop-strategy=libcall)
 # The same arithmetic on every CPU. On arm64, char would be unsigned, and clang would round a * b + c only once.
-language_flags := -std=c17 -D_GNU_SOURCE -fsigned-char -ffp-contract=off
+language_flags := -std=c23 -D_GNU_SOURCE -fsigned-char -ffp-contract=off
 compile = $(CC) $(language_flags) $(OPT) -g -pthread -fno-plt $(warning_flags) $(copy_flags) \
 	$(call sanitize_flags,$(SANITIZE)) -I. $(PACKAGES_CFLAGS) $(CFLAGS) $(object_flags)
 link = $(CC) $(OPT) -g -pthread $(call sanitize_flags,$(SANITIZE)) $(LDFLAGS)
@@ -51,7 +51,7 @@ library_flags := -fPIC -fvisibility=hidden
 
 # The code that runs for each simulated event, and for each line of a history file. gcc optimizes it as one unit. It
 # includes every protocol, so that `harrow compare` measures them alike.
-ifeq ($(notdir $(CC)) $(OPT) $(SANITIZE)$(findstring clang,$(shell $(CC) --version 2>/dev/null)),gcc -O2 )
+ifeq ($(patsubst gcc-%,gcc,$(notdir $(CC))) $(OPT) $(SANITIZE)$(findstring clang,$(shell $(CC) --version 2>/dev/null)),gcc -O2 )
 hot_sources := $(filter harness/worlds/sim/% harness/worlds/client/% \
 	$(addprefix targets/node/,replica.c replica_byzantine.c requests.c admission.c proposals.c) \
 	targets/kv/% targets/wal/% targets/protocols/% base/cluster/operations.c base/cluster/members.c \

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 /* The readers and writers of base.h copy words in memory order. */
-_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "harrow runs on little-endian machines only");
+static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "harrow runs on little-endian machines only");
 
 #define BUFFER_BYTES_MIN ((size_t)64)
 

@@ -2,7 +2,6 @@
  * shipped scenarios and target files, and the style sheet and scripts of reports. embed.sh generates the table. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct embedded_file {

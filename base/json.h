@@ -2,7 +2,6 @@
 #pragma once
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* These read a member of an object. If it is missing or has another type, they return 0, false or "". */

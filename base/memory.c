@@ -70,7 +70,7 @@ char *xformat(const char *format, ...) {
 struct arena_block {
     struct arena_block *next;
     size_t capacity, used;
-    _Alignas(16) uint8_t data[];
+    alignas(16) uint8_t data[];
 };
 
 static struct arena_block *arena_block_new(struct arena *a, size_t size) {

@@ -1,8 +1,6 @@
 /* Finding programs by name, and variables in their environments. */
 #pragma once
 
-#include <stdbool.h>
-
 #define SBIN_FOLDERS "/usr/local/sbin:/usr/sbin:/sbin"
 #define STANDARD_PATH "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 

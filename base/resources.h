@@ -1,8 +1,6 @@
 /* The resource limits of harrow, and those of the programs that it tests. See `harrow help node-limits`. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/base.h"
 
 /* Raises the soft limits that harrow itself depends on, as far as the hard limits allow. Call it first in main. */

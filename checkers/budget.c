@@ -9,8 +9,8 @@
 #define WORK_CLOCK_START_NS (UINT64_C(1) << 62)
 #define WORK_TICK_NS (25 * NS_PER_US) /* about what BUDGET_WORK_MAX takes */
 
-static _Thread_local uint64_t work_clock_ns; /* 0: real time counts */
-static _Thread_local uint64_t work_tick_ns;  /* 0 unless the work clock runs */
+static thread_local uint64_t work_clock_ns; /* 0: real time counts */
+static thread_local uint64_t work_tick_ns;  /* 0 unless the work clock runs */
 
 void checks_use_work_clock(bool on) {
     work_clock_ns = on ? WORK_CLOCK_START_NS : 0;
@@ -37,7 +37,7 @@ void checks_restore_clock(struct work_clock saved) {
 
 #define AFTER_INTERRUPT_NS NS_PER_S
 
-static _Thread_local struct watch {
+static thread_local struct watch {
     const volatile sig_atomic_t *interrupts;
     uint64_t deadline_ns; /* of the real clock; 0 until an interrupt is seen */
     bool expired;
@@ -61,7 +61,7 @@ static bool is_interrupted(void) {
     return watch.expired;
 }
 
-static _Thread_local struct allowance {
+static thread_local struct allowance {
     bool applies;
     uint64_t ticks, ticks_max;
 } allowance;

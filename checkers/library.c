@@ -391,9 +391,9 @@ bool library_order(harrow_history *h, const char *check, const harrow_options *g
     return c && find_order(c, h->columns, &o, f, &h->error);
 }
 
-_Static_assert((int)HARROW_VALID == (int)VERDICT_VALID && (int)HARROW_UNKNOWN == (int)VERDICT_UNKNOWN &&
-                   (int)HARROW_INVALID == (int)VERDICT_INVALID,
-               "the public verdicts are the checkers' own");
+static_assert((int)HARROW_VALID == (int)VERDICT_VALID && (int)HARROW_UNKNOWN == (int)VERDICT_UNKNOWN &&
+                  (int)HARROW_INVALID == (int)VERDICT_INVALID,
+              "the public verdicts are the checkers' own");
 
 harrow_verdict harrow_result_verdict(const harrow_result *r) {
     return (harrow_verdict)r->result.verdict;

@@ -462,7 +462,7 @@ static const struct checker checkers[] = {
      .check_named = check_pattern},
 };
 #define CHECKERS_COUNT (sizeof checkers / sizeof *checkers)
-_Static_assert(CHECKERS_COUNT <= CHECKERS_MAX, "raise CHECKERS_MAX");
+static_assert(CHECKERS_COUNT <= CHECKERS_MAX, "raise CHECKERS_MAX");
 
 const struct checker *checkers_all(size_t *count) {
     *count = CHECKERS_COUNT;

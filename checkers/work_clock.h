@@ -2,7 +2,6 @@
 #pragma once
 
 #include <signal.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* While this is on, the checks of the calling thread use a clock that advances only with the steps that they take. A

@@ -1,6 +1,7 @@
 /* Numbers with a point or an exponent, and dates, as text (syntax_internal.h): exact, and the same in every locale. */
 #include "history/syntax_internal.h"
 
+#include <stdckdint.h>
 #include <time.h>
 
 #define EXPONENT_MAX 100000
@@ -51,7 +52,7 @@ bool decimal_magnitude(const struct decimal *d, uint64_t *out) {
     *out = d->digits;
     if (d->exponent < 0 || d->rounded) return false;
     for (int32_t i = 0; i < d->exponent; i++)
-        if (__builtin_mul_overflow(*out, UINT64_C(10), out)) return false;
+        if (ckd_mul(out, *out, UINT64_C(10))) return false;
     return true;
 }
 

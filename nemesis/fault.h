@@ -69,7 +69,7 @@ enum kind_trait {
 /* Reads and writes themselves can wait, and not only syncs. */
 #define FAULT_CALL_DELAYS (UINT32_C(4096) << FAULT_KINDS)
 #define FAULT_CAPABILITIES_END (UINT64_C(8192) << FAULT_KINDS)
-_Static_assert(FAULT_CAPABILITIES_END <= UINT64_C(1) << 32, "the needs of a fault are a mask of 32 bits");
+static_assert(FAULT_CAPABILITIES_END <= UINT64_C(1) << 32, "the needs of a fault are a mask of 32 bits");
 /* The capabilities for which a run needs dynamic names; see base/cluster/host_names.h. */
 #define FAULT_DYNAMIC_NAMES (UINT32_C(1) << FAULT_DNS | FAULT_DROPS_NAMES | FAULT_MOVES)
 

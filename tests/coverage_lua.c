@@ -65,7 +65,7 @@ int __wrap_luaL_loadbufferx(lua_State *L, const char *text, size_t size, const c
 }
 
 static void mark_line(lua_State *L, lua_Debug *frame) {
-    static _Thread_local const struct embedded_file *file;
+    static thread_local const struct embedded_file *file;
     lua_getinfo(L, "S", frame);
     if (!file || strcmp(file->name, frame->source + 1) != 0) file = file_of(frame->source);
     if (!file || (size_t)frame->currentline >= sizeof marks->lines) return;

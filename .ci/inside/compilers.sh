@@ -14,8 +14,8 @@ status=0
 for family in gcc clang; do
     compiler=$(newest $family) traces=build/$family/tests/harness/worlds/sim/test_traces
     apt-get -qq -y --no-install-recommends install "$compiler" libcmocka-dev >/dev/null
-    ln -sf "/usr/bin/$compiler" /usr/local/bin/$family # compiler.mk tunes only a compiler that is named gcc
-    ln -sf /usr/bin/ccache /usr/lib/ccache/$family     # it runs the next program of this name in PATH
+    ln -sf "/usr/bin/$compiler" /usr/local/bin/$family
+    ln -sf /usr/bin/ccache /usr/lib/ccache/$family # it runs the next program of this name in PATH
     "$compiler" --version | sed -n 1p
     make -k -j"$(nproc)" BUILD=build/$family CC=$family WERROR=-Werror TEST_OPT=-Og \
         CFLAGS="$ubuntu -g0" all objects "$traces" >/dev/null && "$traces" || status=1

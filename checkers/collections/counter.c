@@ -5,6 +5,8 @@
  * rejected. */
 #include "checkers/collections/internal.h"
 
+#include <stdckdint.h>
+
 struct sums { /* of deltas: all, the positive ones, the negative ones */
     int64_t all, positive, negative;
 };
@@ -92,8 +94,8 @@ static void judge_since(struct counter_check *k, const struct counter *c, uint32
     }
     struct sums open = sums_minus(sums_minus(c->begun[c->t.returned[read]], base), sure);
     int64_t low, high;
-    if (__builtin_add_overflow(start, sure.all + open.negative, &low)) low = start < 0 ? INT64_MIN : INT64_MAX;
-    if (__builtin_add_overflow(start, sure.all + open.positive, &high)) high = start < 0 ? INT64_MIN : INT64_MAX;
+    if (ckd_add(&low, start, sure.all + open.negative)) low = start < 0 ? INT64_MIN : INT64_MAX;
+    if (ckd_add(&high, start, sure.all + open.positive)) high = start < 0 ? INT64_MIN : INT64_MAX;
     int64_t value = read_value(k->k.h, c->t.ops[read]);
     if ((value < low || value > high) && k->wrong++ == 0)
         k->first = (struct wrong_read){c->t.ops[read], since->read == NONE ? NONE : c->t.ops[since->read], low, high,

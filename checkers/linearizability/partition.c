@@ -236,7 +236,7 @@ bool partition_make(struct partition *p, const struct model *m, const struct his
     p->count = count;
     p->initial = p->steps ? p->steps->initial : values_intern(p->values, h, m->nil);
     if (p->steps) steps_begin(p->steps, b);
-    _Static_assert(sizeof(struct call) % sizeof(uint32_t) == 0, "calls are whole words apart");
+    static_assert(sizeof(struct call) % sizeof(uint32_t) == 0, "calls are whole words apart");
     size_t stride = sizeof(struct call) / sizeof(uint32_t);
     p->returns_count = order_events_into(h, ops, count, &p->calls->invoked, &p->calls->returned, stride, p->returns);
     return partition_encode(p, m, ops, b, bad_op, why);

@@ -8,6 +8,8 @@
 #include "checkers/explanations/explanations.h"
 #include "checkers/readings/internal.h"
 
+#include <stdckdint.h>
+
 struct step {
     int64_t before, after;
 };
@@ -17,8 +19,7 @@ static bool step_of(const struct history *h, uint32_t op, bool returns_old, stru
     if (h->f[op] != OP_ADD || h->status[op] != OP_OK || h->argument[op].kind != VALUE_INT) return false;
     if (!history_integer(h, h->result[op], &total)) return false;
     *out = (struct step){total, total};
-    return returns_old ? !__builtin_add_overflow(total, amount, &out->after)
-                       : !__builtin_sub_overflow(total, amount, &out->before);
+    return returns_old ? !ckd_add(&out->after, total, amount) : !ckd_sub(&out->before, total, amount);
 }
 
 /* In a store that is not just a counter, a step from 0 stays an add, since the key may have been missing. */

@@ -39,7 +39,7 @@ static struct tally_entry *entry_at(const struct tally *t, uint32_t offset) {
 
 /* Returns 0 if there is no room. */
 static uint32_t new_entry(struct tally *t, uint32_t group, const char *name) {
-    size_t name_size = strlen(name) + 1, unit = _Alignof(struct tally_entry);
+    size_t name_size = strlen(name) + 1, unit = alignof(struct tally_entry);
     size_t size = sizeof(struct tally_entry) + (name_size + unit - 1) / unit * unit;
     uint64_t offset = atomic_fetch_add(&t->used_bytes, size);
     if (offset + size > t->size_bytes) return 0;

@@ -29,7 +29,7 @@
 #define CAPABILITY_OPERATIONS(mask) ((FAULT_CAPABILITIES_END << 7) * (mask))
 #define CAPABILITY_STEPS(mask) (CAPABILITY_OPERATIONS(1u << OP_CUSTOM) * (mask))
 /* Each kind of fault, operation and step takes a bit. The last bit is a power of two, so it overflows to 0. */
-_Static_assert(CAPABILITY_STEPS(1u << (TXN_STEPS - 1)) != 0, "the capabilities no longer fit a mask of 64 bits");
+static_assert(CAPABILITY_STEPS(1u << (TXN_STEPS - 1)) != 0, "the capabilities no longer fit a mask of 64 bits");
 
 struct target;
 

@@ -12,7 +12,7 @@ struct clock_block {
     int8_t line_of[16]; /* for each clock id, the byte offset of its entry in `lines`, or -1 if it is not adjusted */
     struct clock_slot slots[2];
 };
-_Static_assert(sizeof(struct clock_slot) == 88 && offsetof(struct clock_block, slots) == 32, "the stub's offsets");
+static_assert(sizeof(struct clock_slot) == 88 && offsetof(struct clock_block, slots) == 32, "the stub's offsets");
 
 struct vdso_entry { /* an entry point of the vDSO, and its replacement in the stub */
     const char *name;

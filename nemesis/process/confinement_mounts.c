@@ -110,7 +110,7 @@ int confinement_protect_files(void) {
 struct listing { /* reads a folder without opendir, which allocates memory */
     int folder;
     ssize_t at, size;
-    _Alignas(struct dirent64) char entries[4096];
+    alignas(struct dirent64) char entries[4096];
 };
 
 /* Returns NULL at the end of the folder, or with a negative l->size after an error. */

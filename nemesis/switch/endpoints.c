@@ -38,13 +38,13 @@
 #define INTERFACE_UP_WAIT_NS (60 * NS_PER_S)
 
 struct request {
-    _Alignas(struct nlmsghdr) char room[REQUEST_BYTES];
+    alignas(struct nlmsghdr) char room[REQUEST_BYTES];
 };
 
 /* Sends a request in the thread's network namespace, and passes each answer to `parse`, which may be NULL. Returns 0,
  * or -1 with errno set. */
 static int ask(int protocol, const struct nlmsghdr *header, mnl_cb_t parse, void *ctx) {
-    _Alignas(struct nlmsghdr) char answer[ANSWER_BYTES];
+    alignas(struct nlmsghdr) char answer[ANSWER_BYTES];
     int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, protocol);
     if (fd < 0) return -1;
     int state = send(fd, header, header->nlmsg_len, 0) < 0 ? MNL_CB_ERROR : MNL_CB_OK;

@@ -4,6 +4,7 @@
  * later operation fails, the saved contents go back in reverse. */
 #include "targets/kv/internal.h"
 
+#include <stdckdint.h>
 #include <stdlib.h>
 
 struct kv_undo *kv_begin_change(struct kv *kv, const struct kv_entry *target) {
@@ -109,7 +110,7 @@ static enum kv_status set_add(struct kv *kv, const struct kv_entry *target, int6
 static enum kv_status add(struct kv *kv, const struct kv_entry *target, int64_t delta, struct kv_value *answer) {
     if (kv_exists(target) && target->row.value.kind != KV_COUNTER) return KV_WRONG_TYPE;
     int64_t sum;
-    if (__builtin_add_overflow(target->row.value.counter, delta, &sum)) return KV_TOO_LARGE;
+    if (ckd_add(&sum, target->row.value.counter, delta)) return KV_TOO_LARGE;
     *answer = counter_value(sum);
     return put(kv, target, answer);
 }
@@ -392,7 +393,7 @@ static uint32_t touch(struct footprint *out, uint32_t count, uint64_t key, bool 
     return count + 1;
 }
 
-_Static_assert(KV_OPS_MAX + 2 <= FOOTPRINT_MAX, "a footprint has room for what a command touches");
+static_assert(KV_OPS_MAX + 2 <= FOOTPRINT_MAX, "a footprint has room for what a command touches");
 
 static uint64_t session_hash(uint64_t session) {
     return hash_mix(UINT64_C(0x73657373), session);

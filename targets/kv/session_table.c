@@ -19,10 +19,10 @@
 
 #define RESULT_BYTES_KEPT 4096 /* a free session keeps no larger buffer than this */
 
-_Static_assert((KV_SESSIONS_MAX & (KV_SESSIONS_MAX - 1)) == 0, "buckets are chosen by masking");
-_Static_assert(KV_SESSIONS_RAISED_MAX % KV_SESSIONS_MAX == 0, "the sessions of one position share a bucket");
-_Static_assert(MEMBERS_MAX <= KV_SESSION_REPLICAS, "a session's number has room for its replica");
-_Static_assert(KV_SESSION_RESULTS_BYTES_MAX > KV_RESULT_BYTES_MAX, "one result must fit");
+static_assert((KV_SESSIONS_MAX & (KV_SESSIONS_MAX - 1)) == 0, "buckets are chosen by masking");
+static_assert(KV_SESSIONS_RAISED_MAX % KV_SESSIONS_MAX == 0, "the sessions of one position share a bucket");
+static_assert(MEMBERS_MAX <= KV_SESSION_REPLICAS, "a session's number has room for its replica");
+static_assert(KV_SESSION_RESULTS_BYTES_MAX > KV_RESULT_BYTES_MAX, "one result must fit");
 
 static uint32_t *bucket_of(struct kv_sessions *s, uint64_t id) {
     return &s->buckets[id % KV_SESSIONS_MAX];

@@ -27,7 +27,7 @@ static inline uint64_t quorum_reaches(uint64_t *values, uint32_t count, uint32_t
 
 /* A ballot is a round with the replica's number in its low bits, so no two replicas share one (Lamport 1998, 2.2). */
 enum { BALLOT_NODE_BITS = 4 };
-_Static_assert(MEMBERS_MAX < 1 << BALLOT_NODE_BITS, "a ballot has room for the node's number");
+static_assert(MEMBERS_MAX < 1 << BALLOT_NODE_BITS, "a ballot has room for the node's number");
 
 static inline uint64_t ballot_of(uint64_t round, uint8_t node) {
     return round << BALLOT_NODE_BITS | node;

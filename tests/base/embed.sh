@@ -21,8 +21,8 @@ C
 cd "$temporary"
 files=(scenarios/empty.lua scenarios/long.lua scenarios/odd.lua)
 "$top/base/embed.sh" "${files[@]}" >embedded.c
-for compiler in gcc clang; do
-    $compiler -std=c17 -Wall -Wextra ${WERROR:+"$WERROR"} -I "$top" -o "embed-$compiler" main.c embedded.c \
+for compiler in gcc clang-22; do
+    $compiler -std=c23 -Wall -Wextra ${WERROR:+"$WERROR"} -I "$top" -o "embed-$compiler" main.c embedded.c \
         "$top/base/embedded.c"
     for file in "${files[@]}"; do
         "./embed-$compiler" "$file" >out

@@ -489,7 +489,7 @@ static void a_removed_folder_has_no_links(void **state) {
 }
 
 static void o_direct_transfers_only_whole_sectors(void **state) {
-    static _Alignas(4096) char data[1024];
+    static alignas(4096) char data[1024];
     struct place p;
     setup(&p);
     int fd = open_in(&p, "a", O_RDWR | O_CREAT | O_DIRECT);

@@ -7,13 +7,13 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 headers=/usr/aarch64-linux-gnu/include
-if ! command -v clang >/dev/null || [ ! -d $headers ]; then
-    skip "arm64: clang or libc6-dev-arm64-cross is not installed"
+if ! command -v clang-22 >/dev/null || [ ! -d $headers ]; then
+    skip "arm64: clang-22 or libc6-dev-arm64-cross is not installed"
     finish
 fi
 
 # Those of arm64 must come first, because pkg-config adds this machine's folder for libcurl.
-compiler="clang --target=aarch64-linux-gnu -isystem $headers -idirafter /usr/include/$(gcc -print-multiarch)"
+compiler="clang-22 --target=aarch64-linux-gnu -isystem $headers -idirafter /usr/include/$(gcc -print-multiarch)"
 goals=(objects)
 [ "${1:-}" = all ] || mapfile -t goals < <(
     tree_files | grep '\.c$' | grep -v /servers/ |

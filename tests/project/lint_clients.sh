@@ -53,7 +53,7 @@ lint_java() {
     mkdir built && cp "$tree"/docs/examples/{kafka,ratis/src}/*.java built # these need Maven to compile
     ! has clang-format 14 || judge Client.java 'class  A {}' clang-format --dry-run ./*.java built/*
     ! has checkstyle 8.36 || judge Client.java 'class lower {}' run_checkstyle ./*.java built/*
-    ! has javac 17 || judge Client.java 'class A { List raw; }' javac -Xlint:all -Werror -d classes ./*.java
+    ! has javac 25 || judge Client.java 'class A { List raw; }' javac -Xlint:all -Werror -d classes ./*.java
 }
 fix_java() { find "$clients" "$programs" "$tree/docs/examples" -name '*.java' -exec clang-format -i {} +; }
 

@@ -3,5 +3,7 @@ channels:
   - nodefaults
 dependencies:
   - mongodb=8.3.7
-  - pymongo=4.18.2
-  - python=3.12
+  - python=3.15
+  - pip
+  - pip:
+      - pymongo==4.21.0

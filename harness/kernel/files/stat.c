@@ -254,7 +254,7 @@ void inode_on_log_write(const struct thread *t, const struct statx *real) {
 void inodes_update(struct kernel *k, uint8_t host) {
     struct inodes *s = k->inodes;
     struct statx_timestamp now = {0};
-    _Alignas(struct inotify_event) char events[4096];
+    alignas(struct inotify_event) char events[4096];
     for (ssize_t size; (size = read(s->watcher, events, sizeof events)) > 0;) {
         for (const char *at = events; at < events + size;) {
             const struct inotify_event *event = (const void *)at;

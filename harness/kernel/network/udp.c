@@ -31,7 +31,7 @@ struct datagram { /* an IP packet in flight, which may be a fragment */
     uint8_t sender, receiver; /* the ends of its link */
     uint64_t sent_ns;
     size_t size;
-    _Alignas(struct iphdr) uint8_t data[ETH_DATA_LEN];
+    alignas(struct iphdr) uint8_t data[ETH_DATA_LEN];
 };
 
 bool is_udp_socket(int fd) {

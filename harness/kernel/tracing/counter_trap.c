@@ -14,7 +14,7 @@
 
 #include "harness/kernel/tracing/tracing.h"
 
-static _Thread_local volatile sig_atomic_t is_set;
+static thread_local volatile sig_atomic_t is_set;
 static struct sigaction previous_action;
 static bool has_handler;
 

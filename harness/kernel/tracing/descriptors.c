@@ -50,7 +50,7 @@ struct handover { /* a message with a descriptor and a number */
     struct msghdr header;
     struct iovec buffer;
     uint32_t id;
-    _Alignas(struct cmsghdr) uint8_t control[CMSG_SPACE(sizeof(int))];
+    alignas(struct cmsghdr) uint8_t control[CMSG_SPACE(sizeof(int))];
 };
 
 /* Returns a message whose pointers are right if it lies at this address. */

@@ -55,7 +55,7 @@ static size_t add_to_journal(struct injector *in, const struct fault_spec *spec,
 }
 
 static void describe_fault(struct fault_record *f, const struct fault_spec *spec, const struct fault_scope *scope) {
-    _Static_assert(sizeof f->links == sizeof scope->links, "a record has room for all links");
+    static_assert(sizeof f->links == sizeof scope->links, "a record has room for all links");
     struct buffer text = {0};
     f->nodes = scope->nodes;
     f->cuts = scope->cuts && spec->link.cut;

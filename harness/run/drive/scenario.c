@@ -39,7 +39,7 @@ static const struct target *use_settings(const void *asked, const char *settings
     return t;
 }
 
-_Static_assert(LOG_PATTERNS_MAX <= MOMENTS_MAX, "one array takes the moments of any target");
+static_assert(LOG_PATTERNS_MAX <= MOMENTS_MAX, "one array takes the moments of any target");
 
 bool run_is_observed(const struct run_options *o) {
     const struct world_observers *x = &o->observers;

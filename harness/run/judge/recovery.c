@@ -7,6 +7,7 @@
  * bound. */
 #include "harness/run/judge/recovery.h"
 
+#include <stdckdint.h>
 #include <sys/param.h>
 
 #include "harness/run/judge/judge.h"
@@ -54,7 +55,7 @@ static struct range wait_range(const struct facts *f, struct wait w, bool delive
 static void add_time(struct judgement *j, struct range ns) {
     assert(ns.least <= ns.greatest);
     j->sum.least += ns.least;
-    if (__builtin_add_overflow(j->sum.greatest, ns.greatest, &j->sum.greatest)) j->sum.greatest = UNBOUNDED;
+    if (ckd_add(&j->sum.greatest, j->sum.greatest, ns.greatest)) j->sum.greatest = UNBOUNDED;
 }
 
 static void keep_if_worst(struct judgement *j, struct range ns, struct check_result result) {

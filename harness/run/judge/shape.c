@@ -9,7 +9,7 @@
 
 #define TURNS_MIN 10u /* a leadership that moves back and forth gives fewer */
 
-_Static_assert(DUTIES == REQUEST_OTHER + 1 && REQUEST_READ == 0, "a group has a duty for each class, reads first");
+static_assert(DUTIES == REQUEST_OTHER + 1 && REQUEST_READ == 0, "a group has a duty for each class, reads first");
 
 /* Returns the nodes that refused all requests of a class. */
 static uint32_t refusing_nodes(const struct service_pattern *all, size_t class) {

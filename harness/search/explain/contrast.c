@@ -19,8 +19,8 @@
 enum { FAULTS_TESTED = 10 };     /* of more faults, the earliest share one experiment */
 #define RUN_ON_NS (3 * NS_PER_S) /* a neighbour may fail this much later */
 #define LINES_AFTER_NS NS_PER_S  /* a node may log the cause only after a client has seen the effect */
-_Static_assert((FAULTS_TESTED + 1) * (RUNS_WITH + 2 * TRIES_WITHOUT_MAX) + RUNS_WITH <= NEIGHBOURS_MAX,
-               "all experiments fit");
+static_assert((FAULTS_TESTED + 1) * (RUNS_WITH + 2 * TRIES_WITHOUT_MAX) + RUNS_WITH <= NEIGHBOURS_MAX,
+              "all experiments fit");
 
 struct experiment {
     uint32_t left_out;   /* its own bit; the last experiment may have the bits of several others */

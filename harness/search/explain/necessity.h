@@ -1,7 +1,6 @@
 /* Decides from the counts of runs whether a failure needs a fault, and whether another run could change that. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

@@ -15,7 +15,7 @@ struct limit_message {
     uint32_t test;
     struct measured_limit limit;
 };
-_Static_assert(sizeof(struct limit_message) <= PIPE_BUF, "the messages of several workers must not mix");
+static_assert(sizeof(struct limit_message) <= PIPE_BUF, "the messages of several workers must not mix");
 
 int margins_open(struct suite *s) {
     if (pipe2(s->limits_pipe, O_CLOEXEC) == 0 && fcntl(s->limits_pipe[0], F_SETFL, O_NONBLOCK) == 0) return 0;

@@ -6,8 +6,8 @@
 
 #include "harness/worlds/client/client.h"
 
-enum { SCRATCH_MAX = 2 * KV_VALUE_BYTES_MAX };     /* a cas has two values */
-static _Thread_local uint8_t scratch[SCRATCH_MAX]; /* bytes that one command refers to until it is encoded */
+enum { SCRATCH_MAX = 2 * KV_VALUE_BYTES_MAX };    /* a cas has two values */
+static thread_local uint8_t scratch[SCRATCH_MAX]; /* bytes that one command refers to until it is encoded */
 
 static bool encode_value(const struct history *h, struct value v, size_t *used, struct kv_value *out,
                          const char **why) {
@@ -148,7 +148,7 @@ static const char *similar_step_name(const char *name) {
 
 /* Prefixes the reason with the number and name of the step. The result is valid until the next call. */
 static const char *describe_wrong_step(const struct history *h, uint32_t number, struct value step, const char *why) {
-    static _Thread_local char text[300];
+    static thread_local char text[300];
     bool named = step.kind == VALUE_LIST && step.size && h->pool[step.first].kind == VALUE_STRING;
     const char *name = named ? history_text(h, h->pool[step.first].string) : NULL;
     const char *near = name && kv_function_named(name) == KV_FUNCTIONS ? similar_step_name(name) : NULL;

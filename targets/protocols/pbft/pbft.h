@@ -103,7 +103,7 @@ struct pbft_meta {
     uint32_t period;
     uint32_t active; /* 0 during the change to `view` */
 };
-_Static_assert(sizeof(struct pbft_meta) <= PROTOCOL_META_MAX, "it is written as it is");
+static_assert(sizeof(struct pbft_meta) <= PROTOCOL_META_MAX, "it is written as it is");
 
 enum pbft_record_type { PBFT_STORED, PBFT_PRE_PREPARED, PBFT_PREPARED, PBFT_COMMITTED };
 /* A record of the redo log; the entry's term is the view. One that stores a "batch" for the sequence number 0 has the

@@ -12,8 +12,8 @@
 #include <sys/time.h>
 #include <time.h>
 
-static _Thread_local const struct third_party_io *simulation;
-static _Thread_local struct prng *random_source;
+static thread_local const struct third_party_io *simulation;
+static thread_local struct prng *random_source;
 
 static int (*real_clock_gettime)(clockid_t clock, struct timespec *out);
 static int (*real_gettimeofday)(struct timeval *out, void *zone);

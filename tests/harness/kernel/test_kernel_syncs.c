@@ -69,7 +69,7 @@ static const char *o_direct_unavailable(void) {
 }
 
 static void o_direct_writes_only_whole_sectors(void) {
-    static _Alignas(4096) char data[4096];
+    static alignas(4096) char data[4096];
     int fd = open("direct", O_WRONLY | O_CREAT | O_DIRECT, 0600);
     printf("%ld %ld ", (long)write(fd, data, 512), (long)pwrite(fd, data + 1, 0, 7));
     say(write(fd, data, 100));

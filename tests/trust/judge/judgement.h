@@ -53,7 +53,7 @@ enum { DRAWN_ROWS = 16, DRAWN_SECONDS = 30 };
 #define DRAWN_ARRAY(d, array)                                                                                          \
     ((array) = memset(arena_alloc(&(d)->facts->arena, DRAWN_ROWS * sizeof *(array)), 0, DRAWN_ROWS * sizeof *(array)))
 #define EACH_FACT(item, array)                                                                                         \
-    for (const __typeof__(*(array)) *item = (array); item && item < (array) + array##_count; item++)
+    for (const typeof(*(array)) *item = (array); item && item < (array) + array##_count; item++)
 
 uint8_t drawn_node(const struct drawn_facts *d);
 uint32_t drawn_nodes(const struct drawn_facts *d, int odds); /* has each node once in `odds` times */

@@ -62,7 +62,7 @@ struct table_late {
         size_t count;                                                                                                  \
         struct type at[TABLE_ROWS];                                                                                    \
     }
-#define EACH_ROW(row, rows) for (__typeof__(&(rows).at[0]) row = (rows).at; row < (rows).at + (rows).count; row++)
+#define EACH_ROW(row, rows) for (typeof(&(rows).at[0]) row = (rows).at; row < (rows).at + (rows).count; row++)
 #define EACH_TRY(y, q) for (const struct table_try *y = (q)->tries; y < (q)->tries + (q)->tries_count; y++)
 #define EACH_NODE(node, table) for (uint8_t node = 0; node < (table)->nodes; node++)
 

@@ -6,8 +6,7 @@
 
 #include "base/cluster/service_sets.h"
 
-_Static_assert(THIRD_PARTY_PROGRAMS_MAX < PROGRAMS_MAX && THIRD_PARTY_NAME_MAX <= PROGRAM_NAME_MAX,
-               "programs must fit");
+static_assert(THIRD_PARTY_PROGRAMS_MAX < PROGRAMS_MAX && THIRD_PARTY_NAME_MAX <= PROGRAM_NAME_MAX, "programs must fit");
 
 #define POD_SLOTS 2u /* for a container's readiness probe, and for its other actions, which never overlap */
 

@@ -5,7 +5,7 @@
 #include "base/secrets.h"
 
 #define TASK_TIMEOUT_NS (20 * NS_PER_S)
-_Static_assert(THIRD_PARTY_ARGUMENTS_BYTES_MAX <= TASK_ARGUMENTS_BYTES_MAX, "a fault has room for listed arguments");
+static_assert(THIRD_PARTY_ARGUMENTS_BYTES_MAX <= TASK_ARGUMENTS_BYTES_MAX, "a fault has room for listed arguments");
 
 void upkeep_open(struct cluster *c, uint32_t first_slot) {
     struct upkeep *u = &nodes_of(c)->upkeep;

@@ -1,6 +1,6 @@
 module project
 
-go 1.19
+go 1.27
 
 require harrow v0.0.0
 

@@ -51,7 +51,7 @@ check_sanitizer() { # compiler, sanitizer, bug, a part of its report
     expect_says "$with: its other options stay" "$out$err" 'status 77'
 }
 
-for compiler in gcc clang; do
+for compiler in gcc clang-22; do
     check_sanitizer $compiler address free 'AddressSanitizer: heap-use-after-free'
     check_sanitizer $compiler thread race 'ThreadSanitizer: data race'
 done
