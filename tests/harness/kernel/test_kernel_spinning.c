@@ -134,7 +134,7 @@ static void a_long_computation_is_not_interrupted(void) {
 
 static void a_loop_that_counts_its_rounds_ends_but_may_not_repeat(void) {
     meanwhile(raise_flag);
-    for (volatile uint64_t rounds = 0; !flag; rounds++) __builtin_ia32_pause();
+    for (volatile uint64_t rounds = 0; !flag; rounds = rounds + 1) __builtin_ia32_pause();
     puts(timing(LATER_MS));
 }
 
