@@ -111,7 +111,7 @@ uint32_t views_merge(struct membership *m) {
     find_conflict(m, committed);
     const struct members_view *newest = newest_view(m, committed);
     if (newest && m->is_forming)
-        m->is_forming = members_all(&m->current) & ~views_dead(m) & ~members_all(&newest->members);
+        m->is_forming = members_all(&m->current) & ~(views_dead(m) | members_all(&newest->members));
     if (m->is_forming) newest = NULL;
     uint32_t changed = newest ? differences(&m->current, &newest->members) : 0;
     if (newest) {

@@ -66,7 +66,7 @@ static void apply(struct kv *kv, struct bytes command, uint8_t *out) {
 
 /* Operations that have a code, and the primitives behind them. */
 static uint8_t make_function(uint8_t choice) {
-    uint8_t f = choice % (OP_TXN + KV_FUNCTIONS - KV_PRIMITIVES - 1);
+    uint8_t f = choice % (OP_TXN + (KV_FUNCTIONS - KV_PRIMITIVES - 1));
     return f < OP_TXN ? f : (uint8_t)(KV_PRIMITIVES + 1 + f - OP_TXN);
 }
 

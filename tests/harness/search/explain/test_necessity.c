@@ -65,7 +65,7 @@ static void a_needed_fault_is_found(void **state) {
 
 static void the_runs_end_when_more_would_not_help(void **state) {
     assert_true(odds_of((struct rates){1, 0.5, 0.5}, UINT32_MAX).mean_runs <= RUNS_WITH + 2);
-    assert_true(odds_of((struct rates){0, 0, 0}, UINT32_MAX).mean_runs <= RUNS_WITH);
+    assert_true(odds_of((struct rates){0, 0, 0}, UINT32_MAX).mean_runs <= (double)RUNS_WITH);
     struct run_counts not_removable = {.with = {6, 6, 6}, .without = {.tried = 2}};
     assert_false(necessity_wants_run(&not_removable, not_removable.other_seeds));
 }
