@@ -21,7 +21,8 @@
     "@(_start|_init|_fini|_dl_relocate_static_pie|__libc_csu_*|_Z?(Z)?(N)?(K)@(S[tabsiod]|9__gnu_cxx|10__cxxabiv1)*|"  \
     "__cxa_*|_Unwind_*|__rust_*|__rdl_*|__rg_*|rust_@(panic|begin_unwind|eh_personality|oom)*)"
 #define RUNTIME_FILES                                                                                                  \
-    "@(/usr/include/*|/usr/lib/gcc/*|*/include/c++/*|/rustc/*|/rust/deps/*|*/rustc-*/@(library|vendor)/*|*/rustlib/*)"
+    "@(/usr/include/*|*/lib/gcc/*|*/@(libgcc|libstdc++-v3)/*|*/include/c++/*|/rustc/*|/rust/deps/*|"                   \
+    "*/rustc-*/@(library|vendor)/*|*/rustlib/*)"
 #define INTERPRETERS                                                                                                   \
     "@(java|beam?(.*)|python*([0-9.])|pypy*([0-9.])|ruby*([0-9.])|node?(js)|deno|bun|dotnet|php*([0-9.])|perl*([0-9.]" \
     ")|lua*([0-9.])|luajit*)"
