@@ -51,7 +51,8 @@ library_flags := -fPIC -fvisibility=hidden
 
 # The code that runs for each simulated event, and for each line of a history file. gcc optimizes it as one unit. It
 # includes every protocol, so that `harrow compare` measures them alike.
-ifeq ($(patsubst gcc-%,gcc,$(notdir $(CC))) $(OPT) $(SANITIZE)$(findstring clang,$(shell $(CC) --version 2>/dev/null)),gcc -O2 )
+compiler := $(patsubst gcc-%,gcc,$(notdir $(CC)))$(findstring clang,$(shell $(CC) --version 2>/dev/null))
+ifeq ($(compiler) $(OPT) $(SANITIZE),gcc -O2 )
 hot_sources := $(filter harness/worlds/sim/% harness/worlds/client/% \
 	$(addprefix targets/node/,replica.c replica_byzantine.c requests.c admission.c proposals.c) \
 	targets/kv/% targets/wal/% targets/protocols/% base/cluster/operations.c base/cluster/members.c \

@@ -252,7 +252,7 @@ static inline uint64_t hash_mix(uint64_t h, uint64_t x) { /* a rolling hash; the
 struct map64 {
     struct {
         uint64_t key, value;
-    } * slots;
+    } *slots;
     uint8_t *used;
     size_t count, capacity; /* capacity is zero or a power of two */
 };

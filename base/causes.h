@@ -16,7 +16,9 @@ enum cause_kind {
     CAUSE_KINDS
 };
 
-extern const struct cause_row { const char *id, *title, *wording; } cause_rows[CAUSE_KINDS];
+extern const struct cause_row {
+    const char *id, *title, *wording;
+} cause_rows[CAUSE_KINDS];
 
 /* The wordings of long causes depend on the first two sizes, so these never change. */
 #define ANOMALY_BYTES 232u /* the wording of a kind, with the place of a crash, its caller and its assertion */

@@ -50,7 +50,7 @@ static struct escape after_backslash(struct bytes text) {
 static struct escape after_ampersand(struct bytes text) {
     static const char *const names[] = {"amp;", "lt;", "gt;", "quot;", "apos;"};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
-        if (has_at(text, 1, names[i])) return of_byte(1 + strlen(names[i]), (uint8_t) "&<>\"'"[i]);
+        if (has_at(text, 1, names[i])) return of_byte(1 + strlen(names[i]), (uint8_t)"&<>\"'"[i]);
     if (!has_at(text, 1, "#")) return none;
 
     uint32_t code;

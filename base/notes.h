@@ -38,7 +38,7 @@ struct notes { /* zero-initialise */
         enum note_kind kind;
         bool is_in_check; /* the detail of a check says the same */
         const char *text;
-    } * items;
+    } *items;
     size_t count, capacity;
 };
 

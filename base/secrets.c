@@ -40,7 +40,7 @@ static struct needle {
     size_t size;
     bool has_escape; /* it has a % or an & */
     uint8_t text[NEEDLE_BYTES_MAX];
-} * _Atomic needles[LISTS];
+} *_Atomic needles[LISTS];
 static atomic_bool begins_needle[256];
 static atomic_bool has_needles;
 static pthread_mutex_t adding = PTHREAD_MUTEX_INITIALIZER;

@@ -14,7 +14,7 @@ struct element_table {
     /* Most values have one key, so the first pair of each value is found by its id alone. */
     struct first_pair {
         uint32_t key, element; /* NONE if there is none */
-    } * by_id;
+    } *by_id;
     uint32_t ids_count, ids_capacity;
     struct map64 other_pairs;
     uint64_t room, claimed_bytes; /* the claim lasts for this many ids and elements together */

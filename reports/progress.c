@@ -24,7 +24,7 @@ static struct shared {
     char text[128];
     uint64_t output_ns; /* of the last output; UINT64_MAX while a line is incomplete, such as a question */
     bool visible;
-} * shared;
+} *shared;
 
 static void lock_terminal(void) {
     if (pthread_mutex_lock(&shared->lock) == EOWNERDEAD) pthread_mutex_consistent(&shared->lock);

@@ -21,7 +21,7 @@ void __real_lua_sethook(lua_State *L, lua_Hook hook, int mask, int interval);
 static struct marks { /* one for each embedded file */
     char name[128];
     bool lines[896]; /* a source file has at most 800 lines */
-} * marks;
+} *marks;
 
 __attribute__((constructor)) static void map_marks(void) {
     const char *path = getenv("HARROW_LUA_MARKS");

@@ -37,7 +37,7 @@ bool steps_encode(struct step_memo *m, const struct history *h, struct call *c) 
     bool fresh = false;
     uint64_t *class = map64_put(&m->classes, kind, &fresh);
     if (fresh) *class = m->classes.count - 1;
-    c->value = (uint32_t) * class;
+    c->value = (uint32_t)*class;
     c->guard = GUARD_ANY;
     c->effect = EFFECT_OTHER;
     c->f = 0;

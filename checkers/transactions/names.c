@@ -174,8 +174,7 @@ static const struct other_model others[] = {
      ATOMIC_ALL_READS, SNAPSHOTS},
     {"parallel-snapshot-isolation", "snapshot-isolation that allows long forks; may be unknown", ATOMIC | SINGLE,
      ATOMIC_ALL_READS, SNAPSHOTS},
-#define SESSION(name)                                                                                                  \
-    { name, "a session guarantee (see the check sessions); may be unknown", GARBAGE, 0, "sequential" }
+#define SESSION(name) {name, "a session guarantee (see the check sessions); may be unknown", GARBAGE, 0, "sequential"}
     SESSION("PRAM"),
     SESSION("read-your-writes"),
     SESSION("monotonic-reads"),

@@ -64,13 +64,13 @@ struct elf_program { /* what the tables of an ELF file say about its code */
         bool is_runtime;   /* of the language's runtime or standard library */
         bool is_generated; /* by the compiler, without a source */
         bool is_check;     /* the compiler adds its calls, to grow the stack, for the collector, or to check bounds */
-    } * functions;         /* sorted by address */
+    } *functions;          /* sorted by address */
     size_t functions_count, functions_capacity;
     struct line_row {
         uint64_t address; /* the row lasts until the next one */
         uint32_t order;   /* among the rows of one address */
         struct source_line source;
-    } * rows; /* sorted */
+    } *rows; /* sorted */
     size_t rows_count, rows_capacity;
 };
 

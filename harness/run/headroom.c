@@ -144,7 +144,7 @@ static uint64_t forecast_end_s(const struct supply *s, const struct first_measur
     double others = (double)first->left - (double)s->left - ((double)s->held - (double)first->held);
     double rate = ((double)s->held + MAX(0, others - (double)first->left / 4)) / now_s;
     BISECT(uint64_t, end_s, (uint64_t)now_s, time_s,
-           rate * ((double)end_s - now_s) + need_after(s, (double)end_s / now_s) < (double)s->left);
+           rate *((double)end_s - now_s) + need_after(s, (double)end_s / now_s) < (double)s->left);
     return end_s;
 }
 

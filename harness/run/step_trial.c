@@ -150,7 +150,7 @@ static struct tried_target {
     uint32_t refused;
     struct buffer note;
     struct tried_target *next;
-} * tried_targets;
+} *tried_targets;
 
 static const struct tried_target *find_tried(const char *spec) {
     const struct tried_target *t = tried_targets;

@@ -100,7 +100,7 @@ struct disk_effects {
         uint32_t faults;  /* how many faults the history had then */
         uint32_t kinds;   /* mask of enum delivery_kind */
         uint8_t node;
-    } * list; /* the world owns it */
+    } *list; /* the world owns it */
     size_t count, capacity;
     struct disk_counters last[NODES_MAX];
 };

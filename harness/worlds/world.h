@@ -201,7 +201,7 @@ struct moment_waiters {    /* the calls of wake_at_moment that still wait */
         const char *moment; /* lasts as long as the world */
         uint32_t nodes;
         uint64_t tag;
-    } * list;
+    } *list;
     size_t count, capacity;
 };
 
@@ -342,7 +342,7 @@ struct task_runs { /* the tasks that UPKEEP faults have started, in that order; 
         uint8_t node;
         enum op_status status; /* OP_PENDING while it runs */
         uint32_t text;         /* the interned JSON of its result, or its error; or NO_STRING */
-    } * list;
+    } *list;
     size_t count, capacity;
 };
 

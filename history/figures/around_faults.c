@@ -6,7 +6,9 @@
 
 /* The bins are the same for all runs, so that their spread can be shown. They are narrow where a failover happens. */
 int64_t around_edge_ms(uint32_t edge) {
-    static const struct { uint32_t bins, width_ms; } steps[] = {{30, 100}, {16, 500}, {10, 2000}};
+    static const struct {
+        uint32_t bins, width_ms;
+    } steps[] = {{30, 100}, {16, 500}, {10, 2000}};
     assert(edge <= AROUND_BINS);
     int64_t ms = -1000;
     for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {

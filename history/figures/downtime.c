@@ -48,8 +48,8 @@ static void list_events(struct work *w, const struct due_operations *due) {
     for (const struct due_operation *r = due->ops; r < due->ops + due->count; r++) {
         if (r->op == UNSENT) continue;
         enum wanted class = r->f >= OP_CUSTOM ? ANY_REQUEST : operation_is_read(h, r->op) ? READS : WRITES;
-        struct event e = of_op[r->op] = (struct event){r->sent_ns,      r->op,       (uint8_t)r->region, h->node[r->op],
-                                                       (uint8_t) class, r->answered, r->queued};
+        struct event e = of_op[r->op] = (struct event){r->sent_ns,     r->op,       (uint8_t)r->region, h->node[r->op],
+                                                       (uint8_t)class, r->answered, r->queued};
         e.at_ns = h->complete_ns[r->op];
         if (r->answered) w->answers[w->answers_count++] = e;
     }

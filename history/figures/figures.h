@@ -458,7 +458,7 @@ struct periods { /* the first begins at 0, and each lasts until the next */
     struct block_period {
         uint64_t start_ns;
         uint32_t block;
-    } * items; /* the caller frees them */
+    } *items; /* the caller frees them */
     size_t count, capacity;
 };
 /* Also names the blocks in `out`, and sets their recoveries. */

@@ -22,7 +22,7 @@ struct stream {
     struct stream_op {
         uint64_t first_answer_ns; /* to this operation or a later one; UINT64_MAX if there is none */
         uint32_t op;
-    } * ops; /* in the order in which they were sent */
+    } *ops; /* in the order in which they were sent */
     size_t count, capacity;
     int64_t credit; /* see next_kind */
 };

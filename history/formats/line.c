@@ -2,8 +2,7 @@
 #include "history/formats/import_internal.h"
 
 const struct bytes line_field_names[FIELD_COUNT + 1] = {
-#define NAMED(text)                                                                                                    \
-    { (const uint8_t *)(text), sizeof(text) - 1 }
+#define NAMED(text) {(const uint8_t *)(text), sizeof(text) - 1}
     [FIELD_PROCESS] = NAMED("process"),
     [FIELD_TYPE] = NAMED("type"),
     [FIELD_F] = NAMED("f"),

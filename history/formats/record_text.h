@@ -27,7 +27,7 @@ struct record_fields {
     struct record_field {
         struct bytes name;
         struct record_text part;
-    } * all; /* the caller frees it */
+    } *all; /* the caller frees it */
     size_t count, capacity;
     bool edn;
 };

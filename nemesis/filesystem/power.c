@@ -103,7 +103,7 @@ struct listing {
         char *path;
         ino_t number;
         uint64_t size;
-    } * entries;
+    } *entries;
     size_t count, capacity;
 };
 

@@ -157,9 +157,9 @@ static int start_guard(struct confinement *c, struct setup_result *r) {
 }
 
 static int open_namespaces(struct confinement *c, struct setup_result *r) {
-    static const char *const links[HANDLES] = {
-        [OWN_PIDS] = "ns/pid", [PIDS] = "ns/pid", [IPC] = "ns/ipc", [HOST] = "ns/uts",
-        [MOUNTS] = "ns/mnt",   [ROOT] = "root",   [FOLDER] = "cwd"};
+    static const char *const links[HANDLES] = {[OWN_PIDS] = "ns/pid", [PIDS] = "ns/pid",   [IPC] = "ns/ipc",
+                                               [HOST] = "ns/uts",     [MOUNTS] = "ns/mnt", [ROOT] = "root",
+                                               [FOLDER] = "cwd"};
     for (int i = 0; i < HANDLES; i++) {
         char path[64];
         snprintf(path, sizeof path, "/proc/%d/%s", i == OWN_PIDS ? getpid() : c->guard, links[i]);

@@ -29,7 +29,7 @@ struct confinement_view {   /* the files of a container, which programs see in p
         const char *source; /* a file or folder of the machine; NULL: an empty folder in memory */
         const char *target;
         bool read_only;
-    } * mounts;
+    } *mounts;
     size_t mounts_count;
     uint32_t layer;      /* counts from 1 the file systems that have been mounted at `root` */
     const char *sandbox; /* in a pod, a file system in memory, whose folder `shm` becomes /dev/shm; otherwise NULL */

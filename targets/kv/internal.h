@@ -122,7 +122,7 @@ void kv_leases_free(struct kv_leases *l);
 struct kv_changes { /* rows, one after the other, and where each begins */
     struct kv_change {
         uint64_t revision, offset; /* the offset includes the bytes of compacted rows */
-    } * items;
+    } *items;
     uint32_t first, count, capacity; /* a queue: those from first to count */
     struct buffer rows;
     uint64_t rows_gone; /* bytes */
@@ -146,7 +146,7 @@ struct kv_parts { /* see snapshot_parts.c */
     struct kv_position {
         uint64_t pass;
         struct kv_key key;
-    } * ends;                        /* for each part that is still needed, where the next slice began */
+    } *ends;                         /* for each part that is still needed, where the next slice began */
     uint32_t first, count, capacity; /* a queue */
 };
 void kv_parts_begin(struct kv *kv); /* call when the store equals a whole snapshot on disk */

@@ -248,7 +248,7 @@ bool kv_expiry_is_outdated(const struct kv *kv, struct bytes command);
 struct lease_clock { /* zero-initialise */
     struct lease_time {
         uint64_t stamp, due_ns;
-    } * items;
+    } *items;
     uint32_t count, capacity;
     uint64_t stamp; /* of the newest lease that it has seen */
     bool leads;

@@ -205,7 +205,7 @@ static enum status check_releases(struct node *n, struct error *why) {
 static int check_quorum(const struct node *n, const struct member_change *change, struct error *why) {
     const struct members *m = &n->used.members;
     uint32_t reachable = peers_reachable(n) | (change->voters & ~m->voters);
-    struct members result = {.voters = (m->voters | change->voters) & (uint16_t) ~(change->remove | change->learners)};
+    struct members result = {.voters = (m->voters | change->voters) & (uint16_t)~(change->remove | change->learners)};
     if (!(m->voters & ~result.voters) || members_is_quorum(&result, reachable)) return 0;
     return error_set(why,
                      "the cluster would lose its quorum, because the leader cannot reach n%d; start or remove that "

@@ -21,7 +21,7 @@ bool reply_tally_add_result(struct reply_tally *t, uint8_t node, struct bytes re
 
 bool reply_tally_add(struct reply_tally *t, uint8_t node, enum status *status, uint8_t hint, struct bytes result) {
     if (!(t->awaited >> node & 1)) return false;
-    t->awaited &= (uint16_t) ~(1u << node);
+    t->awaited &= (uint16_t)~(1u << node);
     if (*status == STATUS_BUSY && hint == node) t->waiting++;
     if (*status == STATUS_REFUSED) t->full++;
     if (*status == STATUS_OK && reply_tally_add_result(t, node, result)) return true;

@@ -25,7 +25,7 @@ struct backlog {
         size_t offset; /* in `payloads` */
         uint32_t size;
         uint8_t kind;
-    } * items;
+    } *items;
     uint32_t count, capacity;
     struct buffer payloads;
 };

@@ -45,7 +45,7 @@ uint64_t leadership_reached(const struct leadership *l, const struct config *c, 
 bool leadership_is_heard(struct leadership *l, const struct config *c, uint32_t quorum, uint64_t now_ns) {
     if (l->transfer_to != NODE_NONE && now_ns >= l->transfer_deadline_ns) l->transfer_to = NODE_NONE;
     EACH_PLACE(guest, l->peers & ~(uint32_t)members_all(&l->configuration)) {
-        if (now_ns >= l->members[guest].guest_until_ns) l->peers &= (uint16_t) ~(1u << guest);
+        if (now_ns >= l->members[guest].guest_until_ns) l->peers &= (uint16_t)~(1u << guest);
     }
     uint32_t heard = 1u << c->self;
     for (uint8_t i = 0; i < c->nodes; i++)

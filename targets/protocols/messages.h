@@ -79,9 +79,7 @@ CODEC code_message_fields(struct codec *c, const struct message_field *fields, s
 #define CODE_FLAGS(fields) CODE_LIST(code_message_flags, fields)
 #define CODE_FIELDS(fields) CODE_LIST(code_message_fields, fields)
 #define MESSAGE_CASE(code, constant, name, fields)                                                                     \
-    case constant:                                                                                                     \
-        CODE_LIST(code_message_fields, fields);                                                                        \
-        break;
+    case constant: CODE_LIST(code_message_fields, fields); break;
 #define CODE_LIST(function, ...)                                                                                       \
     do {                                                                                                               \
         const struct message_field list[] = {__VA_ARGS__{NULL, 0}};                                                    \

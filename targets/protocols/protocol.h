@@ -231,8 +231,8 @@ enum status {
 struct effect { /* enum effect_kind lists the fields that each kind uses */
     uint8_t kind, message_kind, entry_kind, to, timer, status, role;
     bool last : 1, reset : 1, keeps_offer : 1;
-    bool
-        lazy : 1; /* APPEND: starts no sync; it is durable with the next write that does, or when a SEND waits for it */
+    bool lazy
+        : 1; /* APPEND: starts no sync; it is durable with the next write that does, or when a SEND waits for it */
     uint64_t written; /* write number of a durable effect; an APPEND or TRUNCATE with 0 changes only memory */
     uint64_t token, index, term;
     union {

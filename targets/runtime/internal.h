@@ -55,7 +55,7 @@ struct third_party_target {
         const char *name;
         int line;         /* where the function begins, or 0 if that is unknown */
         char **arguments; /* see third_party_task_arguments */
-    } * fields, *operations,
+    } *fields, *operations,
         *upkeep; /* all end with a zeroed item; `fields` has only those that are functions or true */
     size_t operations_count, upkeep_count;
     struct services services;
@@ -298,7 +298,7 @@ struct epochs {
     struct epoch {
         uint64_t group, number;
         uint64_t first, highest; /* joined indices */
-    } * list;
+    } *list;
     size_t count, capacity;
 };
 /* epochs.c. Returns an index that can be compared with those of the group's other epochs. */
@@ -326,7 +326,7 @@ struct third_party_pool {
     struct answered_state { /* the answers of status() that third_party_take_states has not passed on yet */
         struct state_report report;
         uint64_t time_ns;
-    } * states;
+    } *states;
     size_t states_count, states_capacity;
     lua_State *line_reader;   /* for third_party_read_state_line, which opens it */
     struct error setup_error; /* these two belong to the poller that calls setup() */

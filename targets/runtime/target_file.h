@@ -310,7 +310,7 @@ struct third_party_preparation { /* what prepare() returned for a node */
     struct third_party_step {
         const char **argv;
         struct bytes input; /* its standard input */
-    } * commands;
+    } *commands;
     const char **env; /* it ends with NULL, as each argv does */
     size_t files_count, commands_count;
     uint64_t hash;       /* of the files, commands and variables */

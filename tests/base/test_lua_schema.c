@@ -17,7 +17,7 @@ struct example {
     struct entry {
         const char *name;
         struct bytes text;
-    } * entries;
+    } *entries;
     size_t words_count, entries_count;
 };
 

@@ -58,15 +58,15 @@ static void a_value_is_masked_inside_other_text(void **state) {
 static void escapes_are_masked(void **state) {
     static const char *const forms[] = {
         "o'k \"<&%41\\n/\té😀z",
-        "o'k \\\"<&%41\\\\n\\/\\té😀z",                                   /* JSON */
+        "o'k \\\"<&%41\\\\n\\/\\té😀z",                                  /* JSON */
         "o'k \\\"\\u003c\\u0026%41\\\\n/\\t\\u00e9\\ud83d\\ude00z",      /* JSON in ASCII */
-        "o'k \\\\\\\"\\\\u003c&%41\\\\\\\\n/\\\\té😀z",                   /* JSON in JSON */
+        "o'k \\\\\\\"\\\\u003c&%41\\\\\\\\n/\\\\té😀z",                  /* JSON in JSON */
         "o%27k+%22%3C%26%2541%5Cn%2f%09%C3%A9%F0%9F%98%80z",             /* a URL */
         "o&apos;k &quot;&lt;&amp;%41\\n&#x2F;&#9;&#233;&#128512;z",      /* XML */
-        "o'\\''k \"<&%41\\n/\té😀z",                                      /* set -x */
-        "o'\"'\"'k \"<&%41\\n/\té😀z",                                    /* shlex.quote */
+        "o'\\''k \"<&%41\\n/\té😀z",                                     /* set -x */
+        "o'\"'\"'k \"<&%41\\n/\té😀z",                                   /* shlex.quote */
         "o\\'k\\ \\\"\\<\\&%41\\\\n/\\t\\303\\251\\xf0\\x9f\\x98\\x80z", /* printf %q */
-        "o''k \"\"<&%41\\n/\té😀z",                                       /* SQL and CSV */
+        "o''k \"\"<&%41\\n/\té😀z",                                      /* SQL and CSV */
         "o'k \033[1;31m\"<&\033[m%41\\n/\té😀z",
     };
     add(forms[0]);

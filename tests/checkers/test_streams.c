@@ -153,12 +153,9 @@ static struct history *written(const struct line *lines, uint32_t count) {
         const struct line lines[] = {__VA_ARGS__};                                                                     \
         expect_result(check, written(lines, sizeof lines / sizeof *lines), verdict, words, ops);                       \
     } while (0)
-#define PUT_A1                                                                                                         \
-    { 0, 1, "put", "a", "1", "5" }
-#define PUT_B2                                                                                                         \
-    { 2, 3, "put", "b", "2", "6" }
-#define PUT_A3                                                                                                         \
-    { 4, 5, "put", "a", "3", "7" }
+#define PUT_A1 {0, 1, "put", "a", "1", "5"}
+#define PUT_B2 {2, 3, "put", "b", "2", "6"}
+#define PUT_A3 {4, 5, "put", "a", "3", "7"}
 
 static void test_a_watch_that_returns_all_changes_is_valid(void **state) {
     EXPECT(check_watch, VERDICT_VALID, "2 watches returned 3 changes, all consistent with one sequence of 3 revisions",
@@ -305,9 +302,8 @@ static void test_a_watch_that_cannot_be_judged_is_unknown(void **state) {
 }
 
 #define SEND(at, value, offset)                                                                                        \
-    { at, at + 1, "send", NULL, "[[\"send\",1," #value "]]", "[[\"send\",1,[" #offset "," #value "]]]" }
-#define POLL(at, process, messages)                                                                                    \
-    { at, at + 1, "poll", process, "[[\"poll\"]]", "[[\"poll\",[[1," messages "]]]]" }
+    {at, at + 1, "send", NULL, "[[\"send\",1," #value "]]", "[[\"send\",1,[" #offset "," #value "]]]"}
+#define POLL(at, process, messages) {at, at + 1, "poll", process, "[[\"poll\"]]", "[[\"poll\",[[1," messages "]]]]"}
 
 static void test_logs_may_be_polled_by_many(void **state) {
     EXPECT(check_log, VERDICT_VALID, "2 messages, polled 3 times", 0, SEND(0, 7, 0), SEND(2, 8, 3),

@@ -62,10 +62,10 @@ static void a_list_that_grows_is_stored_once(void **state) {
     struct error e = {0};
     struct history *h = history_new(), *loaded = history_new();
     struct rundb *s = rundb_open(dir, false, &e);
-    struct run_info run = {.run = (char *)(uintptr_t) "r",
-                           .scenario = (char *)(uintptr_t) "s",
-                           .state = (char *)(uintptr_t) "done",
-                           .verdict = (char *)(uintptr_t) "valid"};
+    struct run_info run = {.run = (char *)(uintptr_t)"r",
+                           .scenario = (char *)(uintptr_t)"s",
+                           .state = (char *)(uintptr_t)"done",
+                           .verdict = (char *)(uintptr_t)"valid"};
     char keys[3][4] = {"k1", "k2", "k3"};
     if (!s || rundb_begin(s, &run, &e)) fail_msg("%s", e.text);
     for (uint32_t n = 0; n < READS; n++) {

@@ -45,14 +45,14 @@ static struct rundb *opened(bool read_only) {
 
 static void begin(struct rundb *s, const char *name) {
     struct error e = {0};
-    struct run_info run = {.run = (char *)(uintptr_t)name, .scenario = (char *)(uintptr_t) "kill"};
+    struct run_info run = {.run = (char *)(uintptr_t)name, .scenario = (char *)(uintptr_t)"kill"};
     if (rundb_begin(s, &run, &e)) fail_msg("%s", e.text);
 }
 
 static void finish(struct rundb *s, const char *name, const struct history *h) {
     struct error e = {0};
     struct run_info run = {
-        .run = (char *)(uintptr_t)name, .state = (char *)(uintptr_t) "done", .verdict = (char *)(uintptr_t) "valid"};
+        .run = (char *)(uintptr_t)name, .state = (char *)(uintptr_t)"done", .verdict = (char *)(uintptr_t)"valid"};
     if (rundb_finish(s, &run, h, NULL, 0, &e)) fail_msg("%s", e.text);
 }
 

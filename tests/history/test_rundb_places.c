@@ -28,7 +28,7 @@ static int remove_dir(void **state) {
 static void a_store_that_was_deleted_during_a_run_takes_no_more(void **state) {
     struct error e = {0};
     struct history *h = history_new();
-    struct run_info run = {.run = (char *)(uintptr_t) "r", .state = (char *)(uintptr_t) "done"};
+    struct run_info run = {.run = (char *)(uintptr_t)"r", .state = (char *)(uintptr_t)"done"};
     char path[80];
     snprintf(path, sizeof path, "%s/harrow.db", dir);
     struct rundb *s = rundb_open(dir, false, &e);

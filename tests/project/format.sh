@@ -8,12 +8,10 @@
 . tests/project/changes.bash
 . tests/project/lint_cache.bash
 
-wanted=14
-if ! command -v clang-format >/dev/null; then
-    skip "format: clang-format is not installed"
+if ! command -v clang-format-22 >/dev/null; then
+    skip "format: clang-format-22 is not installed"
     finish
 fi
-found=$(clang-format --version | sed -E 's/.*version ([0-9]+).*/\1/')
 mapfile -t files < <(
     case ${1:-} in
     "") unreleased_files ;;
@@ -22,20 +20,17 @@ mapfile -t files < <(
 )
 
 unformatted() {
-    clang-format --dry-run -Werror "$@" 2>&1 </dev/null | grep -E 'error:' | cut -d: -f1 | uniq -c
+    clang-format-22 --dry-run -Werror "$@" 2>&1 </dev/null | grep -E 'error:' | cut -d: -f1 | uniq -c
     [ "${PIPESTATUS[0]}" -eq 0 ] || echo "clang-format has failed"
 }
 
 if [ "${1:-}" = fix ]; then
-    [ "$found" = "$wanted" ] || echo "note: this is clang-format $found; the tree is checked with $wanted" >&2
-    clang-format -i "${files[@]}"
-elif [ "$found" != "$wanted" ]; then
-    skip "format: the tree is checked with clang-format $wanted, this is $found"
+    clang-format-22 -i "${files[@]}"
 else
     echo 'int  planted ;' >"$temporary/planted.c"
     expect_found "format: a file that is not formatted is found" planted.c \
         "$(unformatted --style=file:.clang-format "$temporary/planted.c")"
-    settings=$(clang-format --version && declare -f unformatted && hash_tree_files 'clang-format$')
+    settings=$(clang-format-22 --version && declare -f unformatted && hash_tree_files 'clang-format$')
     expect_none "format: ${#files[@]} C files are formatted ('make format' does that)" \
         "$(printf '%s\n' "${files[@]}" | contents='cat' check_with_cache "$settings" unformatted)"
 fi

@@ -51,11 +51,11 @@ lint_java() {
     cp "$clients"/{java/src/main/java/harrow,projects/java}/*.java "$programs"/*.java "$tree/.clang-format" .
     cp "$tree"/docs/examples/ledger/*.java .
     mkdir built && cp "$tree"/docs/examples/{kafka,ratis/src}/*.java built # these need Maven to compile
-    ! has clang-format 14 || judge Client.java 'class  A {}' clang-format --dry-run ./*.java built/*
+    ! has clang-format-22 || judge Client.java 'class  A {}' clang-format-22 --dry-run ./*.java built/*
     ! has checkstyle 8.36 || judge Client.java 'class lower {}' run_checkstyle ./*.java built/*
     ! has javac 25 || judge Client.java 'class A { List raw; }' javac -Xlint:all -Werror -d classes ./*.java
 }
-fix_java() { find "$clients" "$programs" "$tree/docs/examples" -name '*.java' -exec clang-format -i {} +; }
+fix_java() { find "$clients" "$programs" "$tree/docs/examples" -name '*.java' -exec clang-format-22 -i {} +; }
 
 run_eslint() { eslint --no-eslintrc --format=unix --config "$settings/eslintrc.json" "$@"; }
 tsc_options=(--strict --allowJs --checkJs --target es2022 --module es2022 --moduleResolution node "$settings/node.d.ts")

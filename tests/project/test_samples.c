@@ -309,8 +309,7 @@ static void nodes_restart_from_incremental_snapshots(void **state) {
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, make_folder, remove_folder)
-#define STORE_TEST(name, rundb)                                                                                        \
-    { #name " " #rundb, name, make_folder, remove_folder, (void *)(uintptr_t)&rundb }
+#define STORE_TEST(name, rundb) {#name " " #rundb, name, make_folder, remove_folder, (void *)(uintptr_t)&rundb}
 
 int main(void) {
     const struct CMUnitTest tests[] = {

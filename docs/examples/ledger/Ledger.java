@@ -16,11 +16,9 @@ import java.util.concurrent.ConcurrentHashMap;
 
 /** The client program. Its argument "none" plants a bug: a transfer does not lock the balances that it reads. */
 public final class Ledger {
-    record Account(long account, BigDecimal balance) {
-    }
+    record Account(long account, BigDecimal balance) {}
 
-    record Audit(List<Account> accounts, List<Object> journal) {
-    }
+    record Audit(List<Account> accounts, List<Object> journal) {}
 
     interface Work {
         Object perform(Connection db, Request request) throws SQLException;

@@ -35,7 +35,7 @@ struct row {
 
 #define ROW(name, checker, ratio, kind, operations, client_count, key_count)                                           \
     name, .check = checker, .check_ratio_goal = ratio, .shape.object = kind, .shape.ops = operations,                  \
-          .shape.clients = client_count, .shape.keys = key_count
+                                                       .shape.clients = client_count, .shape.keys = key_count
 /* Defines a row in which each value is written only once, which is the fastest case for the checker. */
 #define UNIQUE_ROW(name, clients, keys, info)                                                                          \
     ROW(name, "register", 1, BENCH_REGISTER, MILLION, clients, keys),                                                  \
@@ -43,7 +43,7 @@ struct row {
 /* Defines the row of a check that has its own generator of histories. */
 #define GENERATED(name, ratio, generator, keys)                                                                        \
     ROW(name, name, ratio, BENCH_REGISTER, MILLION, 10, keys), .make = generator, .bytes_per_op_goal = 1024,           \
-                                                               .with_stale = true
+        .with_stale = true
 
 static const struct row rows[] = {
     {UNIQUE_ROW("register-10", 10, 1, 0)},

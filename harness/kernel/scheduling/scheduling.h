@@ -86,7 +86,7 @@ struct program_schedule {
     struct zombie { /* a child that has used processor time, and for which the program has not waited */
         pid_t inner_pid;
         uint64_t own_ns, children_ns;
-    } * zombies;
+    } *zombies;
     size_t zombies_count, zombies_capacity;
 };
 

@@ -67,7 +67,7 @@ static bool note_state(struct walk *w) {
         uint64_t control[4], values[48], unused[12];
     } floats; /* the layout of fxsave */
     if (!registers_get(w->t, &r) ||
-        !thread_ptrace(w->t, PTRACE_GETREGSET, NT_PRFPREG, (uintptr_t) & (struct iovec){&floats, sizeof floats}))
+        !thread_ptrace(w->t, PTRACE_GETREGSET, NT_PRFPREG, (uintptr_t)&(struct iovec){&floats, sizeof floats}))
         return false;
     r.eflags &= ARITHMETIC_FLAGS;
     r.orig_rax = 0;

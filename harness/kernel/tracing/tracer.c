@@ -20,11 +20,11 @@ bool thread_ptrace(const struct thread *t, int request, uintptr_t address, uintp
 }
 
 bool registers_get(const struct thread *t, struct registers *r) {
-    return thread_ptrace(t, PTRACE_GETREGSET, NT_PRSTATUS, (uintptr_t) & (struct iovec){r, sizeof *r});
+    return thread_ptrace(t, PTRACE_GETREGSET, NT_PRSTATUS, (uintptr_t)&(struct iovec){r, sizeof *r});
 }
 
 bool registers_set(const struct thread *t, const struct registers *r) {
-    return thread_ptrace(t, PTRACE_SETREGSET, NT_PRSTATUS, (uintptr_t) & (struct iovec){(void *)r, sizeof *r});
+    return thread_ptrace(t, PTRACE_SETREGSET, NT_PRSTATUS, (uintptr_t)&(struct iovec){(void *)r, sizeof *r});
 }
 
 void syscall_begin(struct thread *t, bool at_entry) {

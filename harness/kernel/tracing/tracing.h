@@ -30,7 +30,7 @@
 #define SYSCALL_STOP (SIGTRAP | 0x80) /* the signal that ptrace reports at a system call */
 #define STATUS_EXITING (PTRACE_EVENT_EXIT << 16 | W_STOPCODE(SIGTRAP)) /* the status of a thread that begins to exit */
 #define STATUS_INTERRUPTED (PTRACE_EVENT_STOP << 16 | W_STOPCODE(SIGTRAP)) /* after PTRACE_INTERRUPT */
-#define SIGNAL_BIT(number) (UINT64_C(1) << ((number)-1))
+#define SIGNAL_BIT(number) (UINT64_C(1) << ((number) - 1))
 #define PAGE_BYTES 4096u
 #define DEBUG_REGISTERS 4
 

@@ -13,7 +13,7 @@ struct collector {
         uint32_t first_try, tries_count; /* the spans of its tries are adjacent */
         bool written, committed;
         uint64_t written_ns; /* when the first node wrote its entry */
-    } * ops;
+    } *ops;
     struct map64 messages; /* spans by operation and message; a batch belongs to several operations */
 };
 

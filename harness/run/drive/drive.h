@@ -80,7 +80,7 @@ struct requests {
     struct open_request {
         struct world_op op;
         size_t index; /* the request's index in `log` */
-    } * open;         /* each client's request in progress */
+    } *open;          /* each client's request in progress */
     struct request_kind *kinds;
     size_t kinds_count, kinds_capacity;
     uint32_t functions; /* mask of the known operations that were sent */

@@ -201,7 +201,7 @@ static uint64_t watch_recovery(struct runner *r) {
     for (uint8_t group = 0; group <= groups_with_keys(r); group++) {
         const struct watched *all = r->calls.awaited[group];
         if (!all[REQUEST_READ].is_open && !all[REQUEST_WRITE].is_open && !all[REQUEST_OTHER].is_open) continue;
-        for (uint8_t class = REQUEST_READ; class <= REQUEST_OTHER; class ++) {
+        for (uint8_t class = REQUEST_READ; class <= REQUEST_OTHER; class++) {
             if (!all[class].model || !all[class].was_served) continue;
             uint64_t due_ns = MAX(r->main_end_ns + patience_ns(limit_ns), next_round_ns(&all[class], limit_ns));
             if (now < due_ns) return due_ns;
@@ -218,7 +218,7 @@ void last_calls_step(struct runner *r) {
     for (size_t i = 0; i < r->scenario->checks_count; i++) {
         for (uint8_t group = 0; c->limits_ns[i] && group <= groups_with_keys(r); group++) {
             const struct service_check *k = &r->scenario->checks[i].service;
-            for (uint8_t class = REQUEST_READ; class <= REQUEST_OTHER; class ++) {
+            for (uint8_t class = REQUEST_READ; class <= REQUEST_OTHER; class++) {
                 uint64_t due_ns = watch_check(r, k, c->limits_ns[i], group, class);
                 c->next_ns = MIN(c->next_ns, due_ns);
             }

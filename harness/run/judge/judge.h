@@ -57,7 +57,7 @@ struct check_list {
         struct known_violations known;
         bool is_known;   /* the check has found no other violation */
         bool is_pending; /* it waits for run_searches */
-    } * items;
+    } *items;
     size_t count, capacity;
     bool known_has_consequences; /* a check is unknown, because its violation may follow from a known one */
 };

@@ -587,7 +587,7 @@ void probes_run(struct runner *r, enum probe_round round) {
     p.pace_ns = workload_pace_ns(r);
     p.highest = r->target->known_store ? VALUE_OF_NIL : highest_rising_value(r->history);
     bool is_complete = false;
-    for (enum request_class class = REQUEST_READ; class <= REQUEST_OTHER; class ++)
+    for (enum request_class class = REQUEST_READ; class <= REQUEST_OTHER; class++)
         for (size_t i = 0; i < q->kinds_count && !is_complete && !has_ended(r); i++)
             if (q->kinds[i].class == class && (class == REQUEST_READ) == (round == PROBE_READS))
                 is_complete = probe_or_skip(&p, i);

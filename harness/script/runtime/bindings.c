@@ -372,9 +372,9 @@ static int core_warn(lua_State *L) {
 
 /* fallback(text, nodes?, kind?, among?): tells the `faults` check what harrow has guessed, or could not do. */
 static int core_fallback(lua_State *L) {
-    static const char *const kinds[] = {
-        [FALLBACK_NOTE] = "note",         [FALLBACK_NO_LEADER] = "no leader", [FALLBACK_BLIND] = "blind",
-        [FALLBACK_ELECTION] = "election", [FALLBACK_OMITTED] = "omitted",     NULL};
+    static const char *const kinds[] = {[FALLBACK_NOTE] = "note",       [FALLBACK_NO_LEADER] = "no leader",
+                                        [FALLBACK_BLIND] = "blind",     [FALLBACK_ELECTION] = "election",
+                                        [FALLBACK_OMITTED] = "omitted", NULL};
     struct script *s = script_of(L);
     struct fallback fallback = {luaL_checkstring(L, 1), .kind = (uint8_t)luaL_checkoption(L, 3, "note", kinds)};
     lua_settop(L, 4);

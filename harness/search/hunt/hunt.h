@@ -32,7 +32,7 @@ struct hunt {
     struct sampled_seed {
         uint64_t seed, known;                      /* `known` as in its report */
         uint64_t cause_hashes[SAMPLED_CAUSES_MAX]; /* the unused ones are 0 */
-    } * sample;                                    /* the lowest seeds that have run, in order */
+    } *sample;                                     /* the lowest seeds that have run, in order */
     size_t sample_count;
     json_t *announced;      /* the set of the lines that were printed for causes */
     struct tally *repeated; /* the causes that have a stored run, and more; see seed.c */

@@ -16,7 +16,7 @@ struct log_mask {
     struct replaced_byte {
         off_t offset;
         uint8_t byte;
-    } * replaced; /* a queue, ordered by offset */
+    } *replaced; /* a queue, ordered by offset */
     size_t first, count, capacity;
     bool is_matched; /* somebody calls log_mask_restore, which empties the queue */
 };

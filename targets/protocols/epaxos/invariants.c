@@ -329,7 +329,7 @@ static void crash(struct observer *o, uint8_t node) {
 static void forget_execution(struct observer *o, uint8_t node, bool whole) {
     struct epaxos_observed *p = observed(o);
     for (uint32_t r = 0; r < o->nodes; r++)
-        for (size_t i = 0; i < p->rows[r].count; i++) p->rows[r].verdicts[i].executed &= (uint16_t) ~(1u << node);
+        for (size_t i = 0; i < p->rows[r].count; i++) p->rows[r].verdicts[i].executed &= (uint16_t)~(1u << node);
     for (size_t i = 0; i < p->seen_count; i++) p->seen[i].written_by[node] = whole;
 }
 

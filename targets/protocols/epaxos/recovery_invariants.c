@@ -221,7 +221,7 @@ void recoveries_observe_boot(struct recoveries *s, const struct observer *o, uin
     struct replica_seen *replica = &s->replicas[node];
     *replica = (struct replica_seen){.start = replica->start + 1, .incoming = replica->incoming};
 
-    uint16_t others = (uint16_t) ~(1u << node);
+    uint16_t others = (uint16_t)~(1u << node);
     for (uint32_t q = 0; q < o->nodes; q++)
         for (size_t k = 0; k < s->rows[q].count; k++) {
             struct instance_seen *i = &s->rows[q].items[k];

@@ -23,7 +23,7 @@ struct exit_evidence {
     struct exit_frame {
         const char *function, *file, *object; /* each may be "" */
         uint64_t line, offset;
-    } * frames;
+    } *frames;
     size_t frames_count;
 };
 

@@ -52,7 +52,7 @@ struct scrape { /* the result of scrape.lua, in the state's scratch memory */
     struct scraped_value {
         const char *series;
         double value;
-    } * values;
+    } *values;
     size_t values_count;
     uint64_t matched;
     struct error flaw;

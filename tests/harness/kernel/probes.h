@@ -25,8 +25,7 @@ struct probe {
     const char *finding;              /* a part of the only finding; NULL if there must be none */
     const char *(*unavailable)(void); /* returns why this machine cannot run the probe, or NULL */
 };
-#define PROBE(function, ...)                                                                                           \
-    { #function, function, __VA_ARGS__ }
+#define PROBE(function, ...) {#function, function, __VA_ARGS__}
 
 /* The main function of a test. With the name of a probe as its argument, it runs only that probe, in this process. */
 int probes_main(int argc, char **argv, const struct probe *probes, size_t count);

@@ -380,7 +380,7 @@ static void dawdlers_do_not_keep_the_metrics(void **state) {
     assert_true(fd >= 0);
     assert_int_equal(send(fd, whole, sizeof whole - 1, MSG_NOSIGNAL), sizeof whole - 1);
     size_t size = 0;
-    for (ssize_t n = 1; n > 0 && size<sizeof text - 1; size += n> 0 ? (size_t)n : 0)
+    for (ssize_t n = 1; n > 0 && size < sizeof text - 1; size += n > 0 ? (size_t)n : 0)
         n = recv(fd, text + size, sizeof text - 1 - size, 0);
     text[size] = 0;
     assert_non_null(strstr(text, "200 OK"));

@@ -126,8 +126,7 @@ static bool dissects(const char *capture, const char *filter, const char *fields
     return true;
 }
 
-#define OP(function, ...)                                                                                              \
-    { .f = function, .key = {(const uint8_t *)"k", 1}, __VA_ARGS__ }
+#define OP(function, ...) {.f = function, .key = {(const uint8_t *)"k", 1}, __VA_ARGS__}
 #define TEXT .value = {.kind = KV_BYTES, .bytes = {(const uint8_t *)"l", 1}}
 
 static const struct {

@@ -204,7 +204,7 @@ static void a_leader_without_a_quorum_steps_down_and_reads_nothing(void **state)
     step_run(c, 3 * NS_PER_S);
     assert_int_equal(step_answer(c, old, 1)->status, STATUS_NOT_LEADER);
     uint8_t new = step_leader(c);
-    assert_true(new != NODE_NONE &&new != old);
+    assert_true(new != NODE_NONE && new != old);
     step_propose(c, new, 3, "instead");
     step_run(c, NS_PER_S);
     assert_int_equal(step_answer(c, new, 3)->status, STATUS_OK);
@@ -225,7 +225,7 @@ static void an_equal_value_of_another_leader_answers_no_request(void **state) {
     step_propose(c, old, 1, "open a session");
     step_run(c, 3 * NS_PER_S);
     uint8_t new = step_leader(c);
-    assert_true(new != NODE_NONE &&new != old);
+    assert_true(new != NODE_NONE && new != old);
     step_propose(c, new, 2, "open a session");
     step_run(c, NS_PER_S);
     assert_int_equal(step_answer(c, new, 2)->status, STATUS_OK);

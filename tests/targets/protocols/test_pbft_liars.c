@@ -34,7 +34,7 @@ struct cluster {
     struct letter {
         uint8_t from, to;
         struct buffer bytes;
-    } * letters;
+    } *letters;
     uint32_t first, count, capacity;
     uint32_t isolated; /* mask */
     censor *censor;

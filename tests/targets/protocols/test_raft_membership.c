@@ -320,8 +320,7 @@ static bool the_vote_of_a_wiped_node_does_not_count(const char *mutant) {
     return ends(c, step_probe(c, N3).term == 1);
 }
 
-#define STORY(mutant, story)                                                                                           \
-    { "raft/" mutant, #story, story }
+#define STORY(mutant, story) {"raft/" mutant, #story, story}
 static const struct {
     const char *mutant, *name;
     bool (*ends_well)(const char *mutant);

@@ -206,7 +206,9 @@ void table_print(const struct table *t) {
 
 void table_shrink(struct table *t, bool (*fails)(const struct table *, const void *), const void *context) {
 #define LIST(rows)                                                                                                     \
-    { &(rows).count, (char *)(rows).at, sizeof(rows).at[0] }
+    {                                                                                                                  \
+        &(rows).count, (char *)(rows).at, sizeof(rows).at[0]                                                           \
+    }
     const struct {
         size_t *count;
         char *rows;

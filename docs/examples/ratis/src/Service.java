@@ -40,8 +40,7 @@ import org.apache.ratis.statemachine.SnapshotInfo;
 
 /** A node: a Ratis server, and the HTTP requests that lib.raft_service sends to it. */
 public final class Service {
-    record Answer(int status, String body) {
-    }
+    record Answer(int status, String body) {}
 
     private static final RaftGroupId GROUP = RaftGroupId.valueOf(new UUID(0, 1));
     private static final int HTTP_PORT = 8080, PEER_PORT = 7000;
@@ -178,13 +177,16 @@ public final class Service {
             case "PUT /key" -> write(query, body);
             case "GET /status" -> status();
             case "GET /members" -> new Answer(store.members().isEmpty() ? 503 : 200, store.members());
-            case "POST /join" -> assign(query.get("id"), query.get("address"),
-                query.containsKey("learner") ? RaftPeerRole.LISTENER : RaftPeerRole.FOLLOWER);
+            case "POST /join" ->
+                assign(query.get("id"), query.get("address"),
+                       query.containsKey("learner") ? RaftPeerRole.LISTENER : RaftPeerRole.FOLLOWER);
             case "POST /remove" -> assign(query.get("id"), null, null);
-            case "POST /transfer" -> answerTo(server.transferLeadership(new TransferLeadershipRequest(client,
-                server.getId(), GROUP, calls.incrementAndGet(), RaftPeerId.valueOf(query.get("id")), 0)));
-            case "POST /snapshot" -> answerTo(server.snapshotManagement(SnapshotManagementRequest.newCreate(client,
-                server.getId(), GROUP, calls.incrementAndGet(), ADMIN_TIMEOUT_MS, 1)));
+            case "POST /transfer" ->
+                answerTo(server.transferLeadership(new TransferLeadershipRequest(
+                    client, server.getId(), GROUP, calls.incrementAndGet(), RaftPeerId.valueOf(query.get("id")), 0)));
+            case "POST /snapshot" ->
+                answerTo(server.snapshotManagement(SnapshotManagementRequest.newCreate(
+                    client, server.getId(), GROUP, calls.incrementAndGet(), ADMIN_TIMEOUT_MS, 1)));
             default -> new Answer(404, "no such request");
         };
     }
@@ -195,8 +197,8 @@ public final class Service {
         Answer answer;
         try {
             answer = route(request, query, new String(exchange.getRequestBody().readAllBytes(), UTF_8));
-        } catch (LeaderNotReadyException | LeaderSteppingDownException | ReconfigurationInProgressException
-                 | SetConfigurationException e) {
+        } catch (LeaderNotReadyException | LeaderSteppingDownException | ReconfigurationInProgressException |
+                 SetConfigurationException e) {
             answer = new Answer(503, e.getClass().getSimpleName());
         } catch (IOException e) { // even NotLeaderException: a deposed leader gives it for entries that may commit
             answer = new Answer(500, e.getClass().getSimpleName());

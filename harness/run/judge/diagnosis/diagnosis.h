@@ -19,7 +19,7 @@ struct trials { /* the requests or intervals that a check judged, in any order; 
     struct trial {
         uint64_t time_ns, count;
         bool missed;
-    } * items;
+    } *items;
     size_t count, capacity;
 };
 void trials_add(struct trials *all, struct trial t);

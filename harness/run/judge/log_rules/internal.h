@@ -21,7 +21,7 @@ struct rule_search {
         bool is_role_certain;              /* and also this role */
         /* The highest index that the node knew to be committed before it read the fields; own_rules.c sets it. */
         uint64_t committed;
-    } * contexts; /* one for each state */
+    } *contexts; /* one for each state */
     uint32_t series_count;
     struct rule_finding found[LOG_RULES];
 };

@@ -31,7 +31,7 @@ struct step_probes {
         bool is_used;
         enum op_status status;
         struct error reason;
-    } * tries; /* config.probes of them */
+    } *tries; /* config.probes of them */
 };
 
 struct state_sources {                              /* each array has an item for each node */

@@ -11,7 +11,7 @@
 
 #define PLACES 9
 #define STEP_NS (10 * NS_PER_MS)
-#define N(node) (1u << ((node)-1))
+#define N(node) (1u << ((node) - 1))
 
 static struct fake {
     struct world world;

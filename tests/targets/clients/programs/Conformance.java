@@ -12,8 +12,7 @@ import java.util.concurrent.CountDownLatch;
 
 /** The functions that mock.py calls. */
 public final class Conformance {
-    private record Fields(String f, int[] node) {
-    }
+    private record Fields(String f, int[] node) {}
 
     static Verdict judge(List<Operation> history) {
         System.out.println("chatter");

@@ -24,12 +24,16 @@
 
 enum { PORT = 7000, MAX_LINES = 1024, MAX_KEYS = 1024, MAX_FDS = 4096, WORD_BYTES = 32 };
 
-static struct point { double at_s, read_s, write_s; } points[MAX_LINES];
+static struct point {
+    double at_s, read_s, write_s;
+} points[MAX_LINES];
 static struct outage {
     char kind[WORD_BYTES];
     double from_s, to_s, rate_hz;
 } outages[MAX_LINES];
-static struct entry { char key[WORD_BYTES], value[WORD_BYTES]; } entries[MAX_KEYS];
+static struct entry {
+    char key[WORD_BYTES], value[WORD_BYTES];
+} entries[MAX_KEYS];
 static struct answer {
     double at_s;
     char line[WORD_BYTES + 1]; /* empty if none is pending */

@@ -13,5 +13,4 @@ import java.time.Duration;
  * @param timeout the time that is left; give your driver a little less
  * @param client from 1, or 0 for a call of harrow itself, such as "ready"
  */
-public record Request(String f, String key, Object value, int node, String address, Duration timeout, int client) {
-}
+public record Request(String f, String key, Object value, int node, String address, Duration timeout, int client) {}
