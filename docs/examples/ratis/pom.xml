@@ -7,6 +7,7 @@
 
   <properties>
     <ratis.version>3.3.1</ratis.version>
+    <metrics.version>3.3.0</metrics.version> <!-- the first lines of a node's log show this version -->
     <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>
@@ -25,7 +26,7 @@
     <dependency>
       <groupId>org.apache.ratis</groupId>
       <artifactId>ratis-metrics-default</artifactId>
-      <version>${ratis.version}</version>
+      <version>${metrics.version}</version>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
