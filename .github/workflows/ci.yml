@@ -47,6 +47,9 @@ jobs:
       - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # tests/project/lint.sh compares with the last release
+      - uses: ./.github/actions/languages
+        with:
+          more: ${{ env.TESTS && 'go-nocgo=1.27 rust=1.100 openjdk=25 maven=3.10 nodejs=26' || '' }}
       - name: Restore the caches
         id: caches
         uses: actions/cache/restore@v5
@@ -180,6 +183,7 @@ jobs:
       - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # the last release is built from the history
+      - uses: ./.github/actions/languages
       - name: Restore the caches
         id: caches
         uses: actions/cache/restore@v5
