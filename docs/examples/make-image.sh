@@ -60,7 +60,10 @@ done
 # ldd fails for scripts and static programs, which need no library.
 { find "$root" -type f \( -perm -u+x -o -name '*.so*' \) -exec ldd {} + 2>/dev/null || true; } |
     sed -nE 's|^\t(.* => )?(/.*) \(0x.*|\2|p' | sort -u | while read -r library; do
-    [[ $library == "$root"/* || -e $root$library ]] || copy "$library" "$library"
+    [[ $library != "$root"/* && ! -e $root$library ]] || continue
+    copy "$library" "$library"
+    # The image has no cache of the loader, which then searches only the standard directories.
+    [[ $library == ?(/usr)/lib* ]] || { mkdir -p "$root/usr/lib" && ln -sf "$library" "$root/usr/lib"; }
 done
 
 # Files keep their times, on which Python's compiled modules depend. What this script made gets a fixed one.
