@@ -179,10 +179,14 @@ if [ "$world" = local ]; then
 fi
 
 for target in raft:process=true "$tree/tests/trust/toy/toy.py"; do
-    run run twins --target "$target" --seed 1 --time 6 --no-invariants --no-report --json
+    # A run depends on the compiler. In about one of eight, a node notices the twin and stops before a client does.
+    for seed in {1..6}; do
+        run run twins --target "$target" --seed "$seed" --time 6 --no-invariants --no-report --json
+        [ "$status" -eq 0 ] || break
+    done
     expect_said "a twin breaks ${target##*/}" 1 'linearizable: key'
     hash=$(field trace_hash <out.txt)
-    run run twins --target "$target" --seed 1 --time 6 --no-invariants --no-report --json
+    run run twins --target "$target" --seed "$seed" --time 6 --no-invariants --no-report --json
     expect_same "and the run repeats" "$hash" "$(field trace_hash <out.txt)"
 done
 finish

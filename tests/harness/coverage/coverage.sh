@@ -92,11 +92,12 @@ check_several_programs() {
     expect_same "a program that the loader starts counts in its place" "$(saved loaded '[.programs[].name]')" '["work"]'
 }
 
-# Without lines, only the jump table leads to the cases. Its form depends on the kind of program.
+# Without lines, only the jump table leads to the cases. Its form depends on the kind of program. At -O0, gcc
+# makes no table.
 check_jump_tables() {
     local kind
     for kind in pie no-pie; do
-        gcc -O0 "-f$kind" "-$kind" -pthread -o cases "$servers/work.c" "$servers/library.c"
+        gcc -O1 -fno-inline "-f$kind" "-$kind" -pthread -o cases "$servers/work.c" "$servers/library.c"
         target cases 'include = { "choose" }' HERE/cases
         hunt cases --seeds 1
         expect_same "$kind: each case of a switch is a block" "$(saved cases .blocks)" 9
