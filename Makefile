@@ -51,7 +51,7 @@ has_http_parser = $(if $(LLHTTP),true,$(CC) $(CPPFLAGS) $(CFLAGS) -E -include ht
 # The library of checkers reads files, but not the run database or samples, and does not link jansson.
 sources := $(sort $(shell find base history checkers nemesis targets reports harness -name '*.c'))
 check_library_sources := $(filter-out history/rundb/% history/figures/% history/member_samples.c history/logs.c \
-	base/file.c base/memory_left.c base/embedded% base/program% base/json.c base/lua/% \
+	base/file.c base/memory_left.c base/embedded% base/program% base/json.c base/lua/% base/rust_symbols.c \
 	base/cluster/node_state.c base/cluster/host_names.c base/cluster/routes.c base/cluster/shape.c,\
 	$(filter base/% history/% checkers/%,$(sources)))
 # The libraries for client programs, without what their tools leave behind, and the projects that use them.

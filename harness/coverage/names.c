@@ -5,14 +5,16 @@
 #include <fnmatch.h>
 #include <stdlib.h>
 
+#include "base/rust_symbols.h"
+
 #define IDENTIFIER "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
 #define RUST_HASH_BYTES 19 /* "::h" and 16 digits end a name */
 
-/* These are patterns for fnmatch with FNM_EXTMATCH. */
+/* These are patterns for fnmatch with FNM_EXTMATCH. Go names some closures of its runtime as in "_.goready.func1". */
 #define GO_LIBRARY                                                                                                     \
     "@(archive|bufio|bytes|cmp|compress|container|context|crypto|database|debug|embed|encoding|errors|expvar|flag|"    \
     "fmt|go|hash|html|image|index|internal|io|iter|log|maps|math|mime|net|os|path|plugin|reflect|regexp|runtime|"      \
-    "slices|sort|strconv|strings|sync|syscall|testing|text|time|unicode|unique|vendor|weak)?(/*)"
+    "slices|sort|strconv|strings|structs|sync|syscall|testing|text|time|unicode|unique|uuid|vendor|weak|_)?(/*)"
 #define GO_CHECKS "runtime.@(morestack|gcWriteBarrier|wb|panic@(Index|Slice|Bounds|dottype|divide|shift))*"
 #define RUST_LIBRARY                                                                                                   \
     "@(std|core|alloc|std_detect|panic_unwind|panic_abort|compiler_builtins|hashbrown|addr2line|gimli|object|"         \
@@ -52,18 +54,19 @@ void name_go_function(struct elf_function *f, const char *symbol, const char *fi
     f->is_check = f->is_runtime && matches(GO_CHECKS, symbol);
 }
 
-/* The demangler is loaded only here, so that harrow does not need the C++ library. */
+/* The demangler of C++ is loaded only here, so that harrow does not need the C++ library. */
 static char *demangle(const char *symbol) {
     static char *(*demangler)(const char *symbol, char *buffer, size_t *size, int *status);
     static void *library;
-    if (strncmp(symbol, "_Z", 2) != 0) return xstrdup(symbol);
+    char *name = rust_symbol_name(symbol);
+    if (strncmp(symbol, "_Z", 2) != 0) return name ? name : xstrdup(symbol);
     if (!library && (library = dlopen("libstdc++.so.6", RTLD_LAZY)))
         *(void **)&demangler = dlsym(library, "__cxa_demangle");
-    char *name = demangler ? demangler(symbol, NULL, NULL, &(int){0}) : NULL;
+    name = demangler ? demangler(symbol, NULL, NULL, &(int){0}) : NULL;
     return name ? name : xstrdup(symbol);
 }
 
-/* Rust mangles names as C++ does, but appends a hash and escapes the punctuation. */
+/* Rust's older scheme mangles names as C++ does, but appends a hash and escapes the punctuation. */
 static void unescape_rust(char *name) {
     static const char *const escapes[][2] = {
         {"_$LT$", "<"}, {"$LT$", "<"},  {"$GT$", ">"},  {"$LP$", "("},   {"$RP$", ")"},  {"$RF$", "&"},

@@ -9,6 +9,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/rust_symbols.h"
+
 #define DEPTH_MAX 256u /* ends the walk through a damaged stack */
 
 struct walk {
@@ -101,7 +103,11 @@ static void add_address(const struct walk *w, Dwarf_Addr pc) {
         copy_last_part(f.object, sizeof f.object, dwfl_module_info(module, NULL, &start, NULL, NULL, NULL, NULL, NULL));
         f.offset = pc - start;
         const char *name = dwfl_module_addrinfo(module, pc, &offset, &symbol, NULL, NULL, NULL);
-        if (name && offset < symbol.st_size) snprintf(f.function, sizeof f.function, "%s", name);
+        if (name && offset < symbol.st_size) {
+            char *rust_name = rust_symbol_name(name); /* the symbol is often too long to be kept */
+            snprintf(f.function, sizeof f.function, "%s", rust_name ? rust_name : name);
+            free(rust_name);
+        }
         Dwarf_Die *unit = find_unit(module, pc, &bias);
         if (unit) add_source(w->crash, unit, pc - bias, &f);
     }

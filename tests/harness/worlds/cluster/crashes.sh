@@ -195,8 +195,18 @@ check_start() {
     expect_says "a hunt says that this crash came before the run" "$out$err" 'found +seed 1: .*cluster did not start'
 }
 
+check_rust() {
+    rustc --version >/dev/null 2>&1 || { skip "crashes of Rust: rustc is not installed" && return; }
+    echo 'struct Log; impl Log { fn append(&self) { unsafe { (8 as *mut u8).write_volatile(1) } } }
+        fn main() { std::thread::sleep(std::time::Duration::from_millis(300)); Log.append() }' >kv.rs
+    rustc -Cdebug-assertions=off kv.rs
+    try "exec \$here/kv"
+    expect_says "$world: a function of Rust is named without debug information" "$(cause)" 'kv::Log::append'
+}
+
 world=sim
 check_stacks
+check_rust
 check_children
 check_reports
 check_long_causes
