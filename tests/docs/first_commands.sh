@@ -17,7 +17,7 @@ commands_of() { # page, pattern
 }
 run_in() { # folder, command. With another value of WERROR, make would compile all files again
     capture "${as[@]}" env -i -C "$1" HOME="$home" TMPDIR="$temporary" WERROR="${WERROR:-}" \
-        PATH="$home/.local/bin:/usr/bin:/bin" bash -c "$2"
+        PATH="$home/.local/bin:/usr/local/bin:/usr/bin:/bin" bash -c "$2"
 }
 
 commands_of README.md '^make ' | grep -v '^make check' >make.txt
