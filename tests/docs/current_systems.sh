@@ -62,14 +62,17 @@ capture bash -c "${commands[1]}"
 if [ "$name" = ratis ]; then
     expect_said "a hunt finds a bug of Ratis" 1 \
         'stale-read|term-regression|failed-restart|node-stuck|node-not-ready|not-caught-up'
+elif [[ $name == kafka && $status -eq 1 ]]; then # its bugs are rare, and their seeds depend on the class archive
+    expect_said "a hunt finds only a bug of Kafka" 1 'duplicate-message|node-not-ready'
 else
     expect_status "a hunt finds nothing with safe settings" 0
 fi
 for scenario in "$tree/docs/bugs/$name"-*/scenario.lua; do
     [ -f "$scenario" ] || continue
     cause=$(sed -n 's/.*\bcause = "\([^"]*\)".*/\1/p' "$scenario")
-    for seed in {1..7}; do # one bug can have several causes, and a hunt ends at the first
-        run hunt "$scenario" --target "./$name.lua" --seeds "$seed..$seed" --no-shrink --no-report --json
+    settings=$(sed -n '1s/.*\.lua\(:[^ ]*\).*/\1/p' "$scenario")
+    for seed in {1..12}; do # one bug can have several causes, and a hunt ends at the first
+        run hunt "$scenario" --target "./$name.lua$settings" --seeds "$seed..$seed" --no-shrink --no-report --json
         [[ $out != *"\"$cause\""* ]] || break
     done
     expect "the regression test of $(basename "${scenario%/*}") fails with its cause" grep -qF "\"$cause\"" <<<"$out"

@@ -1,6 +1,8 @@
 -- Apache Kafka with KRaft. Each node is a broker and a controller. Client.java performs the operations.
 -- luacheck: read globals tcp
 local CLUSTER_ID = "aGFycm93LWthZmthLTAwMQ" -- any 16 bytes in Base64
+-- Runs a command, and stops it again and again, as long garbage collections would.
+local PAUSES = [[while sleep 0.9 && kill -STOP $$; do sleep 1.2; kill -CONT $$; done & exec "$@"]]
 
 local function java(cluster, log_level, ...)
   return { cluster.here .. "/jvm", "-Dorg.slf4j.simpleLogger.defaultLogLevel=" .. log_level, ... }
@@ -59,7 +61,7 @@ end
 
 return {
   doc = "Apache Kafka with KRaft, through its Java client",
-  settings = { acks = { "all", "1" } },
+  settings = { acks = { "all", "1" }, client_pauses = false },
   sizes = { 3 },
   shape = { leaders = "none", serves = "any" }, -- each partition has its own leader, which the driver finds
   timeouts = function() return 1, 0.25 end,
@@ -86,7 +88,9 @@ return {
 
   client = function(cluster)
     local brokers = each_node(cluster, "$address:9092")
-    return { shared = true, argv = java(cluster, "error", "Client", brokers, cluster.settings.acks) }
+    local argv = java(cluster, "error", "Client", brokers, cluster.settings.acks)
+    if cluster.settings.client_pauses then argv = { "sh", "-c", PAUSES, "sh", table.unpack(argv) } end
+    return { shared = true, argv = argv }
   end,
   setup = "client",
   operations = { "send", "send-all", "poll" },
