@@ -49,7 +49,7 @@ shrink_into() {
     run "${@:2}"
     [[ ! $out$'\n'$err =~ $pattern ]] || cp "${BASH_REMATCH[1]}" "$1"
 }
-evidence() { printf 'status %s\n' "$status" && tail -n 60 out.txt err.txt; }
+evidence() { [ -z "${status:-}" ] || { printf 'status %s\n' "$status" && tail -n 60 out.txt err.txt; }; }
 
 # expect WHAT CONDITION...: a condition is a command, such as: [ "$a" = "$b" ]
 expect() {

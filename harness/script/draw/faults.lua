@@ -80,6 +80,8 @@ end
 --| - `old_address`, `address`, `address_of`: most applications trust that a name leads to the right service.
 --| - `stale`: a move with `names_after` has the same effect.
 --| - `of_clients`: it would test the test commands, and not the system.
+--| - `idle`, `probe_requests`, `probe_replies`: they reproduce details of Kubernetes for imported experiments.
+--| - `read_delay`, `write_delay`: they work only in real time.
 --| - `name_faults`: generated nemeses declare what they need.
 --| - `partition.groups`, `network.slow_link`, `network.storm`: they are special cases or combinations of generated
 --|   faults.

@@ -97,7 +97,7 @@ expect "the latency of --set is in each draw" [ "$(grep -c 'latency = 0.003' fit
 
 draw_seeds 60 --target zab:reads=local >sequential.lua
 expect "deletes are drawn for a store that is only sequential" grep -q 'delete = ' sequential.lua
-draw_seeds 53 --target vr:disk=none >forgetful.lua
+draw_seeds 200 --target vr:disk=none >forgetful.lua
 expect "two nodes without disks are drawn" grep -q '^  nodes = 2,' forgetful.lua
 expect_none "but no crash of them, which they could not survive" \
     "$(draw_seeds 30 --target vr:disk=none --set nodes=2 | grep -E 'kill|process.restart|terminate|power_loss')"
