@@ -11,7 +11,7 @@ local DEFAULTS = {
     operations = "{ read = function() return ok(nil) end, write = function() return ok(nil) end }" },
 }
 -- harrow refuses a field for membership changes without these three.
-local MEMBERSHIP = { "list_members", "add_member", "remove_member" }
+local MEMBERSHIP = { "list_members", "add_member", "remove_member", "promote_member" }
 -- The fields of target files that take the place of some defaults.
 local REPLACES = { client = { "open", "operations" }, services = { "node", "ready" } }
 
