@@ -14,6 +14,7 @@ enum { DEPTH_MAX = 200, NAME_BYTES_MAX = 1024 }; /* compilers stay far below; a 
 struct parser {
     struct reader reader;
     unsigned depth;
+    size_t first_crate_offset; /* of its identifier, or 0 */
 };
 
 static void read_part(struct parser *p, struct buffer *out);
@@ -147,7 +148,10 @@ static void read_part(struct parser *p, struct buffer *out) {
     if (p->reader.failed) return;
     p->depth++;
     switch (letter) {
-    case 'C': read_identifier(p, out); break;
+    case 'C':
+        if (!p->first_crate_offset) p->first_crate_offset = p->reader.offset;
+        read_identifier(p, out);
+        break;
     case 'N': read_nested_name(p, out); break;
     case 'M':
     case 'X':
@@ -162,12 +166,28 @@ static void read_part(struct parser *p, struct buffer *out) {
     p->depth--;
 }
 
-char *rust_symbol_name(const char *symbol) {
-    if (strncmp(symbol, "_R", 2) != 0 || !symbol[2] || !strchr("NI", symbol[2])) return NULL;
-    struct parser p = {{(const uint8_t *)symbol + 2, strlen(symbol + 2)}};
-    struct buffer name = {0};
-    read_part(&p, &name);
-    char *result = p.reader.failed ? NULL : xstrdup(buffer_text(&name));
-    buffer_free(&name);
+static struct parser parser_of(const char *symbol) {
+    bool is_rust = strncmp(symbol, "_R", 2) == 0 && symbol[2] && strchr("NI", symbol[2]);
+    const char *path = is_rust ? symbol + 2 : "";
+    return (struct parser){{(const uint8_t *)path, strlen(path)}};
+}
+
+static char *text_of(struct parser *p, void (*read)(struct parser *, struct buffer *)) {
+    struct buffer text = {};
+    read(p, &text);
+    char *result = p->reader.failed ? NULL : xstrdup(buffer_text(&text));
+    buffer_free(&text);
     return result;
+}
+
+char *rust_symbol_name(const char *symbol) {
+    struct parser p = parser_of(symbol);
+    return text_of(&p, read_part);
+}
+
+char *rust_symbol_crate(const char *symbol) {
+    struct parser whole = parser_of(symbol), crate = whole;
+    read_part(&whole, NULL);
+    crate.reader.offset = whole.first_crate_offset;
+    return whole.first_crate_offset ? text_of(&crate, read_identifier) : NULL;
 }

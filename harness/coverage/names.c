@@ -91,14 +91,6 @@ static char *first_scope(const char *name) {
     return start != end ? xformat("%.*s", (int)(end - start), start) : NULL;
 }
 
-/* In Rust's newer mangling, a crate is "Cs", a hash, "_", and its name after its length. */
-static char *mangled_crate(const char *symbol) {
-    const char *crate = strstr(symbol, "Cs"), *length = crate ? strchr(crate, '_') : NULL;
-    char *name;
-    long size = length ? strtol(length + 1, &name, 10) : 0;
-    return size > 0 ? xformat("%.*s", (int)size, name + (*name == '_')) : NULL;
-}
-
 bool is_runtime_file(const char *path) {
     return matches(RUNTIME_FILES, path);
 }
@@ -114,7 +106,7 @@ void name_native_function(struct elf_function *f, const char *symbol, const char
     bool is_rust = is_escaped || matches("_R[NIMXY]*", symbol);
     if (is_escaped) unescape_rust(f->name);
     if (is_rust)
-        f->package = is_escaped ? first_scope(f->name) : mangled_crate(symbol);
+        f->package = is_escaped ? first_scope(f->name) : rust_symbol_crate(symbol);
     else
         f->package = strchr(file, '/') ? xformat("%.*s", (int)(basename(file) - file - 1), file) : first_scope(f->name);
     if (is_rust)

@@ -39,10 +39,29 @@ static void other_and_damaged_symbols_get_no_name(void **state) {
     }
 }
 
+static void a_function_belongs_to_the_crate_that_defines_it(void **state) {
+    static const char *const symbols[] = {
+        "_RNvCs1_2kv4main",
+        "_RNvC2kv4main",                                    /* a crate without a disambiguator */
+        "_RNvMsCs_Cs1_2kvNtB5_5Store3get",                  /* the disambiguator of the impl looks like a crate */
+        "_RNvXCs1_2kvNtNtCs2_5alloc3vec3VecNtB2_3Key4hash", /* a trait for a type of another crate */
+        "_RINvCs1_2kv3run?",
+    };
+    for (size_t i = 0; i < sizeof symbols / sizeof *symbols; i++) {
+        char *crate = rust_symbol_crate(symbols[i]);
+        assert_non_null(crate);
+        assert_string_equal(crate, "kv");
+        free(crate);
+    }
+    assert_null(rust_symbol_crate("_ZN2kv4mainE"));
+    assert_null(rust_symbol_crate("_RNvCs1_9kv"));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(symbols_get_the_names_of_the_older_scheme),
         cmocka_unit_test(other_and_damaged_symbols_get_no_name),
+        cmocka_unit_test(a_function_belongs_to_the_crate_that_defines_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
