@@ -56,6 +56,9 @@ local function outage_by(fault) return code("cluster:during(%s, %s)", fault, out
 --| - `new_voter`: a learner of a third-party system restarts and is promoted. The leader is killed at once, and the
 --|   others must serve.
 --| - `leases`: the leader changes while leases or locks have most of their time left.
+--| - `crash_in_upkeep`: a node of a third-party system crashes during a maintenance task, each time a little later.
+--| - `races`: the threads of a third-party system are preempted. Each leader is cut off while its predecessor catches
+--|   up.
 --|
 --| Half of these runs end with a crash of all nodes, so that the final reads come from what the disks have.
 --|
@@ -225,4 +228,29 @@ return {
 
   { name = "leases", needs = "takeover", uses = "cut kill", lasts = 20, leases = true, forms = {
     code("cluster:during(%s(%s), %s)", absent, leader, T(4, 6)) } },
+
+  -- A simulated file operation takes no time, so chance hardly puts a crash between two of them. With slow syncs, the
+  -- task spends its time in them, and a power loss there keeps a prefix of the renames and deletions before the sync.
+  -- A first run shows how long the task takes. A node may answer early, and clean up during one more sync.
+  { name = "crash_in_upkeep", needs = "known_bugs durable syncs fuse maintains", uses = "kill stall", lasts = 40,
+    load = "snapshots", forms = { code([[local node, task, began = cluster:random_node(), %s, now()
+        local stall = cluster:start(%s(node, { by = %s }))
+        cluster:upkeep(task, node)
+        local seconds = math.min(now() - began, %s) + %s
+        for round = 0, 7 do
+          sleep(%s)
+          cluster:during(upkeep(task, node), seconds * (round + uniform(0, 1)) / 8)
+          cluster:during(%s, 0.01)
+        end
+        cluster:stop(stall)]], word "task", stall, T(0.1), T(2), T(0.1), T(3.5), word "crash_between_names") } },
+
+  -- Threads meet when a leader steps down: some still send entries or a snapshot, while another ends their work.
+  { name = "races", needs = "third_party preempt links takeover", uses = "preempt cut", lasts = 24, load = "snapshots",
+    forms = { code([[local preemption = cluster:start(%s("all", { up_to = %s }))
+        for _ = 1, 5 do
+          cluster:during(partition.isolate(%s), %s)
+          sleep(uniform(0, %s))
+        end
+        cluster:stop(preemption)]], text.tagged("preempt", "process.preempt"), either(0.003, 0.02), leader, T(4),
+      T(0.3, 0.8)) } },
 }

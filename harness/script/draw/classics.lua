@@ -3,12 +3,13 @@
 local core = ...
 local text = core.import("harness/script/draw/code.lua")
 local Draw = core.import("harness/script/draw/draw.lua")
+local schedules = core.import("harness/script/draw/schedules.lua")
 local code, either, T, word, pick = text.code, text.either, text.timeouts, text.word, text.pick
 local classics = {}
 
--- After `skip` other seeds, each `step`th seed has an experiment, until the `count` that can apply have had their turn.
--- From then on, one seed in `period` has one, since CI starts at any seed. The runs of a bundled protocol are so cheap
--- that its first seeds can go to the workloads. Those of an application go to its links.
+-- After `skip` other seeds, each `step`th seed has an experiment, until `count` seeds have had one. From then on, one
+-- seed in `period` has one, since CI starts at any seed. The runs of a bundled protocol are so cheap that its first
+-- seeds can go to the workloads. Those of an application go to its links.
 local THIRD_PARTY = { skip = 0, step = 2, count = 16, period = 5 }
 local BUNDLED = { skip = 30, step = 1, count = 16, period = 23 }
 local APPLICATION = { skip = 7, step = 3, count = 4, period = 11 }
@@ -61,6 +62,7 @@ local function conditions_of(d, cluster, parts, shape)
   local takeover = is_known and promises and shape.replaces_any and cluster.nodes >= 3
   return { takeover = takeover, no_takeover = not takeover, wall_clocks = not d.bundled or d.bundled_process,
     known_leader = has_leader(d, shape), promotes = not d.bundled and supports "learners",
+    maintains = not d.bundled and given "upkeep" ~= "false" and #schedules.drawn_tasks() > 0,
     quorum = (d.bundled or shape.is_declared) and shape.needs_others,
     changes = supports "membership" and not given "members" and cluster.nodes < select(2, d:size_limits()) }
 end
@@ -166,10 +168,7 @@ function classics.plan(d, classic, run)
   run.times = { calm = calm, time = time, faults_end = time, tests_quorum = checks ~= nil }
 end
 
-local function crashes(d)
-  local power = d:may_use "power" and text.tagged("undeclared_disk", text.tagged("power", "disk.power_loss"))
-  return either("process.kill", power)
-end
+local power_loss = text.tagged("undeclared_disk", text.tagged("power", "disk.power_loss"))
 
 local function add_experiment(d, classic, calm, out)
   out:add_every(code("function(cluster)\n        %s\n      end", d:form_of(classic)), calm,
@@ -181,7 +180,10 @@ function classics.nemeses(d, run)
   local classic, unit = run.theme.classic, run.theme.unit
   local restart = "\n        cluster:during(process.kill(others), 0.01)"
   local words = text.extend(run.words.usual, { all = '"all"',
-    outage = ("%.4g"):format(run.theme.outage), crash = crashes(d),
+    outage = ("%.4g"):format(run.theme.outage), crash = either("process.kill", d:may_use "power" and power_loss),
+    crash_between_names = d:may_use "power" and code("%s(node, { keep = 0.6, tear = 0 })", power_loss)
+      or "process.kill(node)",
+    task = text.name_from(schedules.drawn_tasks()),
     absent = either("partition.one", not d.forgets and "process.kill"),
     stalled = run.cluster.nodes > 1 and either('"all"', "cluster:without(leader)") or '"all"',
     slow_syncs_of_node = d:may_use "stall" and d:holds "known_bugs fuse"
@@ -189,7 +191,7 @@ function classics.nemeses(d, run)
     restart_others = d.forgets and "" or either("", restart, restart),
     lost_beside_leader = math.max(classic.shape.spare - 1, 0) })
   local out = text.writer(words, unit)
-  given "upkeep" -- an experiment has none, whatever --set says
+  given "upkeep" -- no maintenance comes on top of an experiment, whatever --set says
   add_experiment(d, classic, run.times.calm, out)
   if d:holds "durable" and d:may_use "kill" and chance(0.5) then
     d.choices.faults.kill = true

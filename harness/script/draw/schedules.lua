@@ -246,9 +246,11 @@ local function is_drawn(task)
   return not listed or #listed > 0
 end
 
+function schedules.drawn_tasks() return where(upkeep_tasks(), is_drawn) end
+
 -- Maintenance comes on top of the faults, so that they interrupt it.
 function schedules.add_upkeep(d, run, pool, out)
-  local tasks, focused = param("upkeep", not d.avoid) and where(upkeep_tasks(), is_drawn) or {}, run.words.focused
+  local tasks, focused = param("upkeep", not d.avoid) and schedules.drawn_tasks() or {}, run.words.focused
   if #tasks == 0 or run.size.name == "quiet" then return end
   for _ = 1, run.size.dense and pick(0, 0, 0, 0, 1) or pick(0, 1, 1, 3) do
     local task = code("upkeep(%s, %s)", text.name_from(tasks), text.word "some")

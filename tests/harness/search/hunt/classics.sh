@@ -75,6 +75,13 @@ draws() {
       offers = { "members", "learners" } }' >store.lua
     draw_seeds 1 32 --target ./store.lua
     expect_drawn "a promoted learner must vote" 'learners = \{ node \}.*add = \{ node \}.*majority_serves'
+    expect_never "only a target with a maintenance task crashes in one" 'cluster:upkeep'
+    expect_drawn "leaders change among preempted threads" 'processors = [24].*preemption = .*isolate\("leader"\)'
+    target 'upkeep = { compact = serve },'
+    draw_seeds 1 32 --target ./store.lua
+    expect_drawn "a maintenance task is interrupted" '"compact".*during\(upkeep\(task, node\).*power_loss\(node'
+    draw_seeds 1 32 --target ./store.lua --set upkeep=false
+    expect_never "unless --set excludes maintenance" 'upkeep\('
 
     draw_seeds 31 46 --target raft
     expect_drawn "a bundled protocol gets them, too" "$classic" 12
@@ -88,11 +95,63 @@ finds_bug() { # BUG, SEED, CHECK
     expect_said "seed $2 finds $1" 1 "^found +seed $2: ($3)"
 }
 
+# A node replaces a file. With `unlinks`, it first deletes the old one, so only a crash between two calls loses both.
+finds_crash_between_calls() {
+    cat >compacts.py <<'EOF'
+import os, socket, sys
+def sync(path):
+    fd = os.open(path, os.O_RDONLY)
+    os.fsync(fd)
+    os.close(fd)
+if not os.path.exists("started"):
+    open("table", "w").close()
+    open("started", "w").close()
+    sync(".")
+os.stat("table")
+server = socket.create_server(("", 7000))
+while True:
+    with server.accept()[0] as client:
+        if client.recv(1) == b"c":
+            open("new", "w").close()
+            sync("new")
+            if sys.argv[1] == "true":
+                os.unlink("table")
+            os.rename("new", "table")
+            sync(".")
+        client.send(b"k")
+EOF
+    cat >compacts.lua <<'EOF'
+local function ask(node, letter)
+  local connection = tcp.connect(node.address, 7000)
+  if not connection then return false end
+  local answer = connection:send(letter) and connection:receive(1)
+  connection:close()
+  return answer == "k"
+end
+local values = {} -- the test is about the node's files, so its one client keeps the values itself
+return { doc = "a test", settings = { unlinks = false }, sizes = { 1 }, timeouts = function() return 0.25, 0.05 end,
+  node = function(cluster)
+    return { argv = { "/usr/bin/python3", cluster.here .. "/compacts.py", tostring(cluster.settings.unlinks) } }
+  end,
+  ready = function(_, node) return ask(node, "r") end,
+  upkeep = { compact = function(_, node) return ask(node, "c") and ok() or info("no answer") end },
+  open = function() return {} end,
+  operations = { read = function(_, key) return ok(values[key]) end,
+    write = function(_, key, value) values[key] = value return ok() end } }
+EOF
+    local options=(--set classic=crash_in_upkeep --set clients=1 --seeds 1..6 --no-shrink --no-report --no-coverage)
+    run hunt --target ./compacts.lua:unlinks=true "${options[@]}"
+    expect_said "a crash comes between a deletion and a rename" 1 'cause: [a-z/-]+: compacts.py .*FileNotFoundError'
+    run hunt --target ./compacts.lua "${options[@]}"
+    expect_status "and a rename alone survives every crash" 0
+}
+
 finds() {
     can "the experiments on a toy" programs || return 0
     finds_bug never_elects_again 1 majority_serves
     finds_bug commits_alone 5 linearizable
     ! can "a power loss of the toy" fuse || finds_bug never_syncs 3 'linearizable|append'
+    ! can "crashes during maintenance" fuse || finds_crash_between_calls
 }
 
 correct() {
