@@ -58,12 +58,25 @@ if can "the example $name in real time" local; then
     expect_valid "a run in real time is valid"
 fi
 
+# Prints the stored failures that lack what a reported bug of Kafka needs. A duplicate must come from the idempotent
+# producer, and be in flight when an earlier message fails. A node that is not ready needs a wrong clock.
+unexplained_failures() {
+    sqlite3 store/harrow.db "SELECT run, detail FROM v_checks c WHERE verdict = 'invalid' AND NOT (
+        name = 'recovers' AND EXISTS (SELECT 1 FROM v_faults WHERE run_id = c.run_id AND parameters LIKE '%offset%')
+        OR name = 'log' AND EXISTS (SELECT 1 FROM v_ops twice JOIN v_ops lost USING (run_id, f)
+            WHERE run_id = c.run_id AND f = 'send' AND lost.status <> 'ok'
+            AND lost.op < twice.op AND twice.start_s < lost.end_s
+            AND c.detail LIKE 'duplicate: ' || json_extract(twice.argument, '\$[0][2]') || ' of %'))" 2>&1
+}
+
 capture bash -c "${commands[1]}"
+sed 's/^/# /' out.txt
 if [ "$name" = ratis ]; then
     expect_said "a hunt finds a bug of Ratis" 1 \
         'stale-read|term-regression|failed-restart|node-stuck|node-not-ready|not-caught-up'
 elif [[ $name == kafka && $status -eq 1 ]]; then # its bugs are rare, and their seeds depend on the class archive
     expect_said "a hunt finds only a bug of Kafka" 1 'duplicate-message|node-not-ready'
+    expect_none "and the run has what that bug needs" "$(unexplained_failures)"
 else
     expect_status "a hunt finds nothing with safe settings" 0
 fi
@@ -78,5 +91,6 @@ for scenario in "$tree/docs/bugs/$name"-*/scenario.lua; do
     expect "the regression test of $(basename "${scenario%/*}") fails with its cause" grep -qF "\"$cause\"" <<<"$out"
 done
 capture bash -c "${commands[2]}"
+sed 's/^/# /' out.txt
 expect_status "and catches the weak setting" 1
 finish
