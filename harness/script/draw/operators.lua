@@ -27,9 +27,12 @@ local function procedures(nodes)
   }
 end
 
+-- The seconds by which a procedure makes a run longer.
+function operators.procedure_time(d, cluster) return 4 * cluster.nodes * cluster.timeout + (d.bundled and 0 or 15) end
+
 -- Returns a row, or false. `varied` lists the target's settings that may vary.
-function operators.choose_procedure(d, varied, size, nodes, offer, workload)
-  local asked = d:selection "procedure"
+function operators.choose_procedure(d, varied, size, cluster, offer, workload)
+  local asked, nodes = d:selection "procedure", cluster.nodes
   local rows = d:with({
     changes = supports "membership" and given "members" ~= "false" and nodes >= 3
       and nodes + 3 <= select(2, d:size_limits()),
@@ -42,8 +45,9 @@ function operators.choose_procedure(d, varied, size, nodes, offer, workload)
     and given "elections" ~= "true"
   -- Only some workloads can give way to that of a restore, so it gets additional turns.
   local restore = d.where(rows, function(row) return row.name == "restore" end)[1]
-  if restore and d.bundled and has_room and not asked and d.has_turn(2, 67) then return restore end
-  return #rows > 0 and (asked or has_room and chance(d.bundled and 0.07 or 0.2)) and choose(rows)
+  local has_time = (tonumber(given "time") or math.huge) >= operators.procedure_time(d, cluster)
+  if restore and d.bundled and has_room and has_time and not asked and d.has_turn(2, 67) then return restore end
+  return #rows > 0 and (asked or has_room and chance(d.bundled and 0.07 or 0.2) and has_time) and choose(rows)
 end
 
 function operators.add_procedure(d, run, pool, out)

@@ -138,7 +138,7 @@ end
 -- A run has at most one theme: an operator's `procedure`, many `elections`, or a quorum that must keep serving. The
 -- theme also has the `workload`, since a procedure may bring its own instead of `usual`.
 local function choose_theme(d, varied, size, cluster, parts, offer, usual)
-  local procedure = operators.choose_procedure(d, varied, size, cluster.nodes, offer, usual)
+  local procedure = operators.choose_procedure(d, varied, size, cluster, offer, usual)
   if offer.byzantine then procedure = false end
   local workload = procedure and procedure.workload or usual
 
@@ -194,7 +194,7 @@ local function plan_times(d, size, cluster, theme, load)
   local calm = (chance(0.03) or is_early) and 0 or 3 * timeout + (theme.workload.simple and 0.5 or 2)
   local limit = quorum_limit(d, timeout, theme)
   local ending = d.bundled and 2 * limit or limit + 6 * timeout -- no new faults
-  if theme.procedure then time = time + 4 * cluster.nodes * timeout + (d.bundled and 0 or 15) end
+  if theme.procedure then time = time + operators.procedure_time(d, cluster) end
   if quorum and size.small then time = (d.bundled and 20 or 10) * timeout end
   time = param("time", quorum and math.ceil(calm + time + ending) or time + calm // 1)
 

@@ -42,6 +42,10 @@ draws 10 'timeouts = function() return 2, 0.2 end, failover = 5,' --set faults=s
 expect_same "faults follow the stated timeout" "$(values by | tr ' ' '\n' | grep -vxE '0.4|2|16' || echo all)" all
 draws 1 'recovery = 300,' --set time=20
 expect_same "a run settles for longer than the stated recovery" "$(values settle)" 320
+draws 30 '' --set size=small --set time=60
+has "with time for a procedure" 'operator\.'
+draws 30 '' --set size=small --set time=10
+never "a run that --set makes too short for a procedure has none" 'operator\.'
 draws 100 'survives_wipe = true, survives_truncation = true, repaired_files = "*.wal",' --set faults=-cut,-lag,-stall
 has "what the file survives" 'disk\.wipe\(1\)' 'disk\.truncate\(1, .*file = "\*\.wal"'
 
