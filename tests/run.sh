@@ -230,16 +230,18 @@ niceness() { if [ -e "$logs/real-time-runs" ]; then echo 5; else echo 0; fi; }
 
 # Runs the programs of one queue of a plan, several at a time. Called in a shell of its own.
 run_queue() { # queue, plan
-    local words width=$real_time_jobs nice=0
+    local words ordered width=$real_time_jobs nice=0
     trap 'stop_jobs; exit 143' HUP INT TERM
     [ "$1" = real-time ] || width=$((jobs + 1))
     # One priority for the whole queue, or its later programs would starve the long ones that start first.
     [ "$1" = real-time ] || nice=$(niceness)
-    while read -ra words; do
+    # Not through a pipe: after a signal, this shell would wait for a writer that it no longer reads from.
+    ordered=$(longest_first "$1" "$2")
+    while read -ra words && [ ${#words[@]} -gt 0 ]; do
         ! was_reported "${words[@]:1:2}" || continue
         while [ "$(jobs -rp | wc -l)" -ge "$width" ]; do wait -n || true; done
         { run_program "${words[@]:1}" || true; } &
-    done < <(longest_first "$1" "$2")
+    done <<<"$ordered"
     wait
 }
 

@@ -160,6 +160,14 @@ interrupt TERM
 executable tests/a/fails.sh $'# Tier: check\necho fixed >>ran'
 expect_runs 'fixed,long,passes' check-all
 
+# The plan is larger than a pipe, and only the runner gets the signal.
+lines=$(for _ in {1..100}; do printf '# Tier: check PADDING=%02000d\n' 0; done)
+executable tests/b/many.sh "$lines"$'\n: >started; sleep 100'
+rm -f started
+HARROW_MAKE=true tests/run.sh check tests/b >output &
+await rm started && kill $!
+expect_found "driver: SIGTERM ends a run with a long plan" '^ended$' "$(flock -w 60 build/check/check.lock echo ended)"
+
 # shellcheck source=tests/coverage.bash
 . tests/coverage.bash
 expect_found "driver: sums up the coverage by directory" \
