@@ -19,6 +19,8 @@ struct proc_candidate { /* a file that the thread has opened for reading, and th
     int copy, flags;
 };
 struct proc_candidate file_open(struct thread *t); /* handles the call */
+/* Takes the result of a call that names the path at this address, and reports a missing file. Returns the result. */
+int64_t file_on_lookup(const struct thread *t, uint64_t path, int64_t result);
 
 /* io.c */
 /* Returns whether a call that reads from `copy` can go on. Otherwise it blocks, with the socket's timeout if any. */

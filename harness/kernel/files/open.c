@@ -149,12 +149,21 @@ static struct proc_candidate on_opened(struct thread *t, const struct open_call 
     return NO_CANDIDATE;
 }
 
+int64_t file_on_lookup(const struct thread *t, uint64_t path, int64_t result) {
+    const struct kernel_events *events = t->k->events;
+    if (result != -ENOENT || !events->on_missing) return result;
+    char given[PATH_MAX] = "";
+    memory_read(t, path, given, sizeof given - 1); /* may end early, with the thread's memory */
+    if (*given == '/') events->on_missing(events->ctx, given);
+    return result;
+}
+
 struct proc_candidate file_open(struct thread *t) {
     struct open_call call;
     if (t->progress) {
         await_writer(t);
     } else if (read_open_call(t, &call) && !(call.how.flags & O_PATH)) {
-        int64_t result = open_without_blocking(t, call);
+        int64_t result = file_on_lookup(t, call.path, open_without_blocking(t, call));
         if (result >= 0) return on_opened(t, &call, result);
         if (would_wait(t, &call, result)) syscall_block(t, WAIT_ACTIVITY, 0);
     }

@@ -420,9 +420,10 @@ static struct timespec timespec_of(struct statx_timestamp time) {
 }
 
 void handle_stat(struct thread *t) {
-    uint64_t at = t->args[t->call == CALL_newfstatat ? 2 : 1];
+    bool has_folder = t->call == CALL_newfstatat;
+    uint64_t path = t->args[has_folder], at = t->args[has_folder + 1]; /* fstat has no path, but never gives ENOENT */
     struct stat st;
-    if (syscall_execute(t) || !memory_read(t, at, &st, sizeof st)) return;
+    if (file_on_lookup(t, path, syscall_execute(t)) || !memory_read(t, at, &st, sizeof st)) return;
     struct statx seen = statx_of(&st);
     inodes_update_for(t);
     inode_disguise(t->k, seen_by(t), &seen);
@@ -442,7 +443,8 @@ void handle_statx(struct thread *t) {
     struct statx st;
     memcpy(args, t->args, sizeof args);
     args[3] |= STATX_BASIC_STATS;
-    if (syscall_execute_as(t, CALL_statx, args) || !memory_read(t, args[4], &st, sizeof st)) return;
+    if (file_on_lookup(t, args[1], syscall_execute_as(t, CALL_statx, args))) return;
+    if (!memory_read(t, args[4], &st, sizeof st)) return;
     inodes_update_for(t);
     inode_disguise(t->k, seen_by(t), &st);
     st.stx_mask &= ~MOUNT_ID_FIELDS; /* as before Linux 5.8 */

@@ -125,6 +125,22 @@ done
 wait
 expect "runs can fill the cache at once" [ "$(cat [123].json | grep -c "$(field trace_hash <out.txt)")" = 3 ]
 
+target optional.lua <<'END'
+prepare = function(cluster)
+  local script = '{ [ -f "$0/tested" ] && echo tested; cat "$0/opened"; echo end; } >data/made 2>/dev/null'
+  return { commands = { { "sh", "-c", script, cluster.here } } }
+end,
+END
+made_optional() {
+    XDG_CACHE_HOME=$PWD/optional run run once.lua --target ./optional.lua --seed 1 --no-report
+    sort -u optional/harrow/disks/*/disk/data/made | xargs
+}
+expect_same "a command can look for files that are missing" end "$(made_optional)"
+: >tested
+expect_same "a new file that it had tested for renews the image" 'end tested' "$(made_optional)"
+echo opened >opened
+expect_same "and so does one that it had tried to open" 'end opened tested' "$(made_optional)"
+
 # Each word has its own entry of 1 MiB, and the limit is enough for three.
 target sized.lua <<'END'
 settings = { word = "a" },

@@ -5,6 +5,7 @@
  * the hash of what `prepare` returned. It holds:
  *   disk/        the prepared disk
  *   program.txt  each file that the commands executed or read, with its hash (harness/worlds/hosts/programs.h)
+ *   missing      each absolute path that they looked for in vain, on a line
  *   findings     what the simulation could not do for them, as one line of JSON each
  *   stamp        harrow's build and the disk's checksum; written last
  * Nothing is synced: an entry that a crash or an interrupt has left incomplete does not match its stamp.
@@ -33,8 +34,8 @@
  *|
  *| harrow prepares the disk again if `prepare` returns something different, or if a file that the commands read has
  *| changed. It also does so when you change the `user` field, the number of nodes or CPUs, or the build of harrow.
- *| However, harrow does not notice new files. For example, if a command loads all `.sql` files in `schema` and you
- *| add a file there, delete the cache.
+ *| It notices a new file only if the commands had tried `open` or `stat` on its absolute path. For example, if a
+ *| command loads all `.sql` files in `schema` and you add a file there, delete the cache.
  *|
  *| The cache is `harrow/disks` in `$XDG_CACHE_HOME` or `~/.cache`. Concurrent runs can share it. When it exceeds
  *| 2 GiB, harrow removes the least recently used entries. To change that limit, set for example
@@ -122,6 +123,24 @@ static void format_stamp(const struct cached_disk *d, uint64_t source, char out[
     snprintf(out, STAMP_BYTES_MAX, "%016lx from %016lx by %s\n", d->checksum, source, harrow_build);
 }
 
+/* Leaves out the paths that the machine has. Only the node's view lacked them, so it would lack them again. */
+static int entry_save_missing(const struct cached_disk *d, struct buffer *paths, struct error *e) {
+    FILE *out = open_part(d, "missing", "we");
+    char *rest = (char *)paths->data;
+    for (const char *path; out && (path = strsep(&rest, "\n")) && *path;)
+        if (access(path, F_OK)) fprintf(out, "%s\n", path);
+    return file_close(out) ? cache_error(d, e) : 0;
+}
+
+static bool missing_file_has_appeared(const struct cached_disk *d) {
+    char path[PATH_MAX];
+    bool has_appeared = false;
+    FILE *in = open_part(d, "missing", "re");
+    while (in && !has_appeared && fscanf(in, " %4095[^\n]", path) == 1) has_appeared = access(path, F_OK) == 0;
+    if (in) fclose(in);
+    return has_appeared;
+}
+
 /* Returns whether the entry is complete, and was made by this build from today's programs and files. `source` is the
  * checksum of the disk that it began with, or 0. */
 static bool entry_is_current(struct cached_disk *d, uint64_t source) {
@@ -131,7 +150,7 @@ static bool entry_is_current(struct cached_disk *d, uint64_t source) {
     if (in) fclose(in);
     if (!stamped || copy_disk(d, NULL, &d->checksum)) return false;
     format_stamp(d, source, expected);
-    return strcmp(found, expected) == 0 && !programs_changed(d->entry, NULL);
+    return strcmp(found, expected) == 0 && !programs_changed(d->entry, NULL) && !missing_file_has_appeared(d);
 }
 
 /* Makes the entry empty. */
@@ -408,12 +427,18 @@ static int make_cached_disk(struct preparer *w, uint8_t node, const struct third
                             const struct cached_disk *source, struct cached_disk *disk, struct error *e) {
     if (entry_clear(disk, e)) return -1;
     w->config.output.folder = disk->entry;
+    struct buffer missing = {};
     int failed = open_host(w, e);
-    if (!failed) w->host->reads_below = "";
+    if (!failed) {
+        w->host->reads_below = "";
+        w->host->missing = &missing;
+    }
     failed = failed || (source && entry_copy(source, disk_of(w->host, node), e)) || fill_disk(w, node, p, e);
     if (!failed) w->host->ops->add_final_samples(w->host);
     failed = failed || entry_save(disk, disk_of(w->host, node), w->world.caller.history, e);
     close_host(w); /* writes the list of programs */
+    failed = failed || entry_save_missing(disk, &missing, e);
+    buffer_free(&missing);
     return failed ? -1 : entry_stamp(disk, source ? source->checksum : 0, e);
 }
 

@@ -104,6 +104,11 @@ static void on_read(void *ctx, int fd) {
     if (s->host.reads_below) programs_add_file(&s->host.programs, fd, s->host.reads_below);
 }
 
+static void on_missing(void *ctx, const char *path) {
+    struct simulated *s = ctx;
+    if (s->host.missing && !strchr(path, '\n')) buffer_printf(s->host.missing, "%s\n", path);
+}
+
 static void on_process_exit(void *ctx, uint8_t node, uint8_t program, int status) {
     const struct host_user *user = &((struct simulated *)ctx)->host.user;
     flush_logs(ctx);
@@ -343,7 +348,8 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
                                        .on_crash = on_crash,
                                        .on_exec = record_program,
                                        .on_open = on_open,
-                                       .on_read = on_read};
+                                       .on_read = on_read,
+                                       .on_missing = on_missing};
     const struct world_observers *observers = &s->world->caller.observers;
     if (observers->stops && observers->stops->prompt_logs) s->events.on_thread_stop = on_thread_stop;
     s->own_cpu_ns = clock_ns(CLOCK_PROCESS_CPUTIME_ID);
