@@ -69,7 +69,7 @@ struct kernel_events {
     /* A program has opened a regular file for writing; `fd` is a borrowed copy. May be NULL. */
     void (*on_open)(void *ctx, uint8_t host, uint8_t container, int fd);
     void (*on_read)(void *ctx, int fd); /* the same for reading, except in /proc and /sys */
-    /* A program has tried to open or describe this absolute path, which does not exist. May be NULL. */
+    /* A program has called open or stat on this absolute path, which does not exist. May be NULL. */
     void (*on_missing)(void *ctx, const char *path);
     /* A program syncs a file, to which the faults of that file alone add stall_ns. Returns the duration in ns. */
     uint64_t (*on_sync)(void *ctx, uint8_t host, uint64_t stall_ns);

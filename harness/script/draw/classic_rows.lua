@@ -229,9 +229,10 @@ return {
   { name = "leases", needs = "takeover", uses = "cut kill", lasts = 20, leases = true, forms = {
     code("cluster:during(%s(%s), %s)", absent, leader, T(4, 6)) } },
 
-  -- A simulated file operation takes no time, so chance hardly puts a crash between two of them. With slow syncs, the
-  -- task spends its time in them, and a power loss there keeps a prefix of the renames and deletions before the sync.
-  -- A first run shows how long the task takes. A node may answer early, and clean up during one more sync.
+  -- Simulated file operations take no time, so a random crash rarely falls between two of them. Slow syncs make it
+  -- likely that the power fails during a sync, and the disk then keeps only a prefix of the unsynced renames and
+  -- deletions. The task first runs once, to measure its duration. The crashes are spread over that time and one more
+  -- sync, because a node may clean up after it has answered.
   { name = "crash_in_upkeep", needs = "known_bugs durable syncs fuse maintains", uses = "kill stall", lasts = 40,
     load = "snapshots", forms = { code([[local node, task, began = cluster:random_node(), %s, now()
         local stall = cluster:start(%s(node, { by = %s }))
@@ -244,7 +245,7 @@ return {
         end
         cluster:stop(stall)]], word "task", stall, T(0.1), T(2), T(0.1), T(3.5), word "crash_between_names") } },
 
-  -- Threads meet when a leader steps down: some still send entries or a snapshot, while another ends their work.
+  -- Races are likely when a leader steps down: one thread stops others that still send entries or a snapshot.
   { name = "races", needs = "third_party preempt links takeover", uses = "preempt cut", lasts = 24, load = "snapshots",
     forms = { code([[local preemption = cluster:start(%s("all", { up_to = %s }))
         for _ = 1, 5 do

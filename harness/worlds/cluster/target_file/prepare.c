@@ -5,7 +5,7 @@
  * the hash of what `prepare` returned. It holds:
  *   disk/        the prepared disk
  *   program.txt  each file that the commands executed or read, with its hash (harness/worlds/hosts/programs.h)
- *   missing      each absolute path that they looked for in vain, on a line
+ *   missing      each absolute path that they did not find, one per line
  *   findings     what the simulation could not do for them, as one line of JSON each
  *   stamp        harrow's build and the disk's checksum; written last
  * Nothing is synced: an entry that a crash or an interrupt has left incomplete does not match its stamp.
@@ -123,7 +123,7 @@ static void format_stamp(const struct cached_disk *d, uint64_t source, char out[
     snprintf(out, STAMP_BYTES_MAX, "%016lx from %016lx by %s\n", d->checksum, source, harrow_build);
 }
 
-/* Leaves out the paths that the machine has. Only the node's view lacked them, so it would lack them again. */
+/* Leaves out paths that exist on the machine but are hidden from the node. They would invalidate the entry at once. */
 static int entry_save_missing(const struct cached_disk *d, struct buffer *paths, struct error *e) {
     FILE *out = open_part(d, "missing", "we");
     char *rest = (char *)paths->data;
