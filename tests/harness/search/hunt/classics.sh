@@ -146,12 +146,75 @@ EOF
     expect_status "and a rename alone survives every crash" 0
 }
 
+# One thread uses a peer that another removes. With `unlocks`, it releases the lock between its check and the use. It
+# never waits there, so only preemption shows the race.
+finds_race() {
+    cat >sender.c <<'EOF'
+#include <assert.h>
+#include <pthread.h>
+#include <string.h>
+#include <unistd.h>
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static int has_peer;
+static void *change_peer(void *unused) {
+    while (usleep(20000) == 0) {
+        pthread_mutex_lock(&lock);
+        has_peer = !has_peer;
+        pthread_mutex_unlock(&lock);
+    }
+    return unused;
+}
+int main(int argc, char **argv) {
+    pthread_t thread;
+    if (argc != 2 || pthread_create(&thread, NULL, change_peer, NULL)) return 1;
+    while (usleep(20000) == 0) {
+        pthread_mutex_lock(&lock);
+        if (has_peer) {
+            if (strcmp(argv[1], "true") == 0) {
+                pthread_mutex_unlock(&lock);
+                pthread_mutex_lock(&lock);
+            }
+            assert(has_peer);
+        }
+        pthread_mutex_unlock(&lock);
+    }
+}
+EOF
+    cc -O2 -pthread -o sender sender.c
+    cp "$toy" "${toy%.lua}.py" .
+    cat >sender.lua <<'EOF'
+local target = require "toy" -- it serves the workload
+local toy_node = target.node
+target.settings.unlocks = false
+function target.node(cluster, node)
+  local process = toy_node(cluster, node)
+  process.env.sender, process.env.unlocks = cluster.here .. "/sender", tostring(cluster.settings.unlocks)
+  process.argv = { "sh", "-c", '"$@" & exec "$sender" "$unlocks"', "sh", table.unpack(process.argv) }
+  return process
+end
+return target
+EOF
+    local settings=(--set classic=races --set nodes=3 --no-report)
+    local options=("${settings[@]}" --seeds 1..2 --no-shrink --no-coverage)
+    run hunt --target ./sender.lua:unlocks=true "${options[@]}"
+    if [[ $out == *'no debug registers'* ]]; then
+        skip "a race between two threads: this machine has no debug registers"
+        return
+    fi
+    expect_said "a thread is preempted between a check and a use" 1 'cause: exits/crash: .*has_peer'
+    run run anything --target ./sender.lua:unlocks=true "${settings[@]}" --seed 1 --without preempt
+    expect_status "without preemption, the race does not show" 0
+    run hunt --target ./sender.lua "${options[@]}"
+    expect_status "and a thread that keeps the lock survives" 0
+}
+
 finds() {
     can "the experiments on a toy" programs || return 0
     finds_bug never_elects_again 1 majority_serves
     finds_bug commits_alone 5 linearizable
     ! can "a power loss of the toy" fuse || finds_bug never_syncs 3 'linearizable|append'
     ! can "crashes during maintenance" fuse || finds_crash_between_calls
+    finds_race
 }
 
 correct() {
