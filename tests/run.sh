@@ -65,7 +65,7 @@ jobs=${HARROW_JOBS:-$(nproc)}
 real_time_jobs=$((jobs + 2)) # these tests mostly wait
 ! is_long || real_time_jobs=$((jobs + 1)) # but the nightly ones run larger clusters
 fuzz_seconds=${FUZZ_SECONDS:-}
-timeout_s=${HARROW_TEST_TIMEOUT:-3600} # several times what the slowest takes
+timeout_s=${HARROW_TEST_TIMEOUT:-7200} # twice what the slowest takes beside other tests
 read -ra make <<<"${HARROW_MAKE:-make}"
 logs=build/check/$part
 
