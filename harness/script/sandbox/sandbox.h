@@ -102,7 +102,16 @@ void set_value(lua_State *L, const char *field, const struct history *h, struct 
 void set_nodes(lua_State *L, const char *field, uint32_t mask);
 void set_closure(lua_State *L, const char *field, lua_CFunction function); /* first pops its only upvalue */
 
-#define FIELDS_MAX 100u /* that a table can have; a fault has the most */
+/* A fault is the table with the most fields: a few general ones, and one for each row of faults.def. */
+enum {
+    GENERAL_FAULT_FIELDS_MAX = 8,
+    FIELDS_MAX = GENERAL_FAULT_FIELDS_MAX +
+                 sizeof(char[]){
+#define FAULT_FIELD(...) 0,
+#define AIM_FIELD(...) 0,
+#include "nemesis/faults.def"
+                 }
+};
 /* Reads a Lua table field by field, and raises errors for wrong types, ranges and names. */
 struct fields {
     lua_State *L;
