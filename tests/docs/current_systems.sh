@@ -57,6 +57,24 @@ if can "the example $name in real time" local; then
     run run "${short[@]}" --world local
     expect_valid "a run in real time is valid"
 fi
+if [ "$name" = ratis ]; then
+    cat >unreadable.lua <<'EOF'
+return {
+  nodes = 3, time = 2, settle = 8, min_ops = 1, disk_faults = true,
+  workload = register { keys = 1, clients = 3, rate = 10 },
+  nemesis = function(cluster)
+    local leader = cluster:await_leader()
+    sleep(0.5)
+    local errors = cluster:start(disk.read_error(leader, { read = 1, file = "snapshot.*[0-9]" }))
+    cluster:upkeep("snapshot", leader)
+    sleep(0.5)
+    cluster:stop(errors)
+  end,
+}
+EOF
+    run run unreadable.lua --target ./ratis.lua --seed 1 --no-report
+    expect_said "a node exits and recovers when a read error closes Ratis" 0 'Ratis has closed the server'
+fi
 
 # Prints the stored failures that lack what a reported bug of Kafka needs. A duplicate must come from the idempotent
 # producer, and be in flight when an earlier message fails. A node that is not ready needs a wrong clock.
@@ -69,11 +87,26 @@ unexplained_failures() {
             AND c.detail LIKE 'duplicate: ' || json_extract(twice.argument, '\$[0][2]') || ' of %'))" 2>&1
 }
 
+# Succeeds if the failed run has what a reported bug of Ratis needs: a fault, or a line in a node's log.
+is_bug_of_ratis() {
+    local failed faults
+    failed=$(sqlite3 store/harrow.db "SELECT run FROM v_checks WHERE verdict = 'invalid' LIMIT 1")
+    faults=$(sqlite3 store/harrow.db "SELECT name FROM v_faults WHERE run = '$failed'")
+    case $(grep -m 1 'cause: ' <<<"$out") in
+    *stale-read*) [ -n "$faults" ] ;;
+    *term-regression* | *node-stuck* | *node-not-ready*) [[ $faults == *"power loss"* ]] ;;
+    *failed-restart*) [[ $faults == *"power loss"* || $faults == *"disk full"* ]] ;;
+    *not-caught-up*) grep -qF 'Difference between entry index' "store/$failed"/*/log ;;
+    *AssertionError*) grep -qF 'lastWrittenIndex ==' "store/$failed"/*/log ;;
+    *) false ;;
+    esac
+}
+
 capture bash -c "${commands[1]}"
 sed 's/^/# /' out.txt
 if [ "$name" = ratis ]; then
-    expect_said "a hunt finds a bug of Ratis" 1 \
-        'stale-read|term-regression|failed-restart|node-stuck|node-not-ready|not-caught-up'
+    expect_status "a hunt fails" 1
+    expect "and the run has what a bug of Ratis needs" is_bug_of_ratis
 elif [[ $name == kafka && $status -eq 1 ]]; then # its bugs are rare, and their seeds depend on the class archive
     expect_said "a hunt finds only a bug of Kafka" 1 'duplicate-message|node-not-ready'
     expect_none "and the run has what that bug needs" "$(unexplained_failures)"

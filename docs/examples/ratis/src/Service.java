@@ -219,7 +219,12 @@ public final class Service {
             http.setExecutor(Executors.newCachedThreadPool());
             http.createContext("/", service::handle);
             http.start();
-        } catch (Exception e) { // the threads of Ratis would keep the process alive
+
+            // Ratis may close after an error of the disk, or when the node is removed, and then needs a restart.
+            // Any other reason is a bug. harrow does not let a slow disk excuse a failed assertion.
+            service.store.closed.join();
+            throw new AssertionError("Ratis has closed the server");
+        } catch (Exception | AssertionError e) { // the threads of Ratis would keep the process alive
             Thread.currentThread().getThreadGroup().uncaughtException(Thread.currentThread(), e);
             Runtime.getRuntime().halt(1);
         }

@@ -36,6 +36,7 @@ import org.apache.ratis.util.MD5FileUtil;
 final class Store extends BaseStateMachine {
     static final String MISMATCH = "mismatch";
 
+    final CompletableFuture<Void> closed = new CompletableFuture<>();
     private final SimpleStateMachineStorage snapshots = new SimpleStateMachineStorage();
     private Map<String, String> values = new HashMap<>();
     private String members = ""; // the answer to GET /members
@@ -135,6 +136,11 @@ final class Store extends BaseStateMachine {
     @Override
     public void reinitialize() throws IOException {
         getLifeCycle().startAndTransition(() -> restore(snapshots.loadLatestSnapshot()), IOException.class);
+    }
+
+    @Override
+    public void close() {
+        closed.complete(null);
     }
 
     private synchronized void restore(SingleFileSnapshotInfo snapshot) throws IOException {
