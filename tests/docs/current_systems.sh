@@ -88,6 +88,7 @@ unexplained_failures() {
 }
 
 # Succeeds if the failed run has what a reported bug of Ratis needs: a fault, or a line in a node's log.
+# shellcheck disable=SC2317 # called through expect
 is_bug_of_ratis() {
     local failed faults
     failed=$(sqlite3 store/harrow.db "SELECT run FROM v_checks WHERE verdict = 'invalid' LIMIT 1")
