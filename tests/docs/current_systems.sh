@@ -58,22 +58,34 @@ if can "the example $name in real time" local; then
     expect_valid "a run in real time is valid"
 fi
 if [ "$name" = ratis ]; then
-    cat >unreadable.lua <<'EOF'
+    # Runs a scenario whose nemesis ends with these statements, and expects a valid run in which a node exits.
+    expect_exit() { # what, pattern of the exit, statements
+        cat >exit.lua <<EOF
 return {
-  nodes = 3, time = 2, settle = 8, min_ops = 1, disk_faults = true,
+  nodes = 3, spares = 1, time = 6, settle = 8, min_ops = 1, disk_faults = true,
   workload = register { keys = 1, clients = 3, rate = 10 },
   nemesis = function(cluster)
     local leader = cluster:await_leader()
     sleep(0.5)
-    local errors = cluster:start(disk.read_error(leader, { read = 1, file = "snapshot.*[0-9]" }))
-    cluster:upkeep("snapshot", leader)
-    sleep(0.5)
-    cluster:stop(errors)
+    $3
   end,
 }
 EOF
-    run run unreadable.lua --target ./ratis.lua --seed 1 --no-report
-    expect_said "a node exits and recovers when a read error closes Ratis" 0 'Ratis has closed the server'
+        run run exit.lua --target ./ratis.lua --seed 1 --no-report --out exits
+        expect_status "$1 is valid" 0
+        expect_says "and the node exits" "$(sqlite3 exits/harrow.db .dump | grep -o 'exited by itself[^;]*')" "$2"
+        rm -r exits
+    }
+    expect_exit "a read error during a snapshot" 'Ratis has closed the server' '
+        local errors = cluster:start(disk.read_error(leader, { read = 1, file = "snapshot.*[0-9]" }))
+        cluster:upkeep("snapshot", leader)
+        sleep(0.5)
+        cluster:stop(errors)'
+    expect_exit "a failed write to the log" 'Input/output error' '
+        cluster:during(disk.error(leader, { write = 1, sync = 0, file = "log_inprogress_*" }), 0.5)'
+    expect_exit "the removal of a follower" 'status 0' '
+        cluster:remove(cluster:pick("follower")[1], { keep_running = true })'
+    expect_exit "the removal of the leader" 'status 0' 'cluster:remove(leader, { keep_running = true })'
 fi
 
 # Prints the stored failures that lack what a reported bug of Kafka needs. A duplicate must come from the idempotent
@@ -95,7 +107,9 @@ is_bug_of_ratis() {
     faults=$(sqlite3 store/harrow.db "SELECT name FROM v_faults WHERE run = '$failed'")
     case $(grep -m 1 'cause: ' <<<"$out") in
     *stale-read*) [ -n "$faults" ] ;;
-    *term-regression* | *node-stuck* | *node-not-ready*) [[ $faults == *"power loss"* ]] ;;
+    *term-regression* | *double-vote* | *two-leaders* | *divergent-hashes*) [[ $faults == *"power loss"* ]] ;;
+    *node-stuck* | *node-not-ready*) [[ $faults == *"power loss"* ]] ;;
+    *no-leader*) grep -q 'Failed requestVote.*current state is STARTING' "store/$failed"/*/log ;;
     *failed-restart*) [[ $faults == *"power loss"* || $faults == *"disk full"* ]] ;;
     *not-caught-up*) grep -qF 'Difference between entry index' "store/$failed"/*/log ;;
     *AssertionError*) grep -qF 'lastWrittenIndex ==' "store/$failed"/*/log ;;

@@ -212,6 +212,17 @@ public final class Service {
         exchange.close();
     }
 
+    /**
+     * Ratis closes a removed node, which learns of its removal from its log or when it asks for votes. It also closes
+     * after an error. That becomes a failed assertion, which harrow excuses only after bad data or an I/O error.
+     */
+    private void exitWhenRatisStops() {
+        store.stopped.join();
+        RaftPeer member = division.getRaftConf().getPeer(server.getId(), RaftPeerRole.FOLLOWER, RaftPeerRole.LISTENER);
+        if (member == null || division.getInfo().isCandidate()) Runtime.getRuntime().halt(0);
+        throw new AssertionError("Ratis has closed the server");
+    }
+
     public static void main(String[] args) {
         try {
             Service service = new Service(System.getenv());
@@ -219,11 +230,7 @@ public final class Service {
             http.setExecutor(Executors.newCachedThreadPool());
             http.createContext("/", service::handle);
             http.start();
-
-            // Ratis may close after an error of the disk, or when the node is removed, and then needs a restart.
-            // Any other reason is a bug. harrow does not let a slow disk excuse a failed assertion.
-            service.store.closed.join();
-            throw new AssertionError("Ratis has closed the server");
+            service.exitWhenRatisStops();
         } catch (Exception | AssertionError e) { // the threads of Ratis would keep the process alive
             Thread.currentThread().getThreadGroup().uncaughtException(Thread.currentThread(), e);
             Runtime.getRuntime().halt(1);

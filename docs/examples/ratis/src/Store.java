@@ -36,7 +36,7 @@ import org.apache.ratis.util.MD5FileUtil;
 final class Store extends BaseStateMachine {
     static final String MISMATCH = "mismatch";
 
-    final CompletableFuture<Void> closed = new CompletableFuture<>();
+    final CompletableFuture<Void> stopped = new CompletableFuture<>();
     private final SimpleStateMachineStorage snapshots = new SimpleStateMachineStorage();
     private Map<String, String> values = new HashMap<>();
     private String members = ""; // the answer to GET /members
@@ -140,7 +140,13 @@ final class Store extends BaseStateMachine {
 
     @Override
     public void close() {
-        closed.complete(null);
+        stopped.complete(null);
+    }
+
+    /** After one failed write, Ratis fails all later ones. */
+    @Override
+    public void notifyLogFailed(Throwable cause, LogEntryProto entry) {
+        stopped.completeExceptionally(cause);
     }
 
     private synchronized void restore(SingleFileSnapshotInfo snapshot) throws IOException {
