@@ -213,8 +213,9 @@ public final class Service {
     }
 
     /**
-     * Ratis closes a removed node, which learns of its removal from its log or when it asks for votes. It also closes
-     * after an error. That becomes a failed assertion, which harrow excuses only after bad data or an I/O error.
+     * Waits until Ratis closes, or throws if its log fails. A removed node exits with status 0. It learns of its
+     * removal from its log or when it asks for votes, so any candidate that closes counts as removed. Any other node
+     * has met an error, and fails an assertion, which harrow excuses only after bad data or an I/O error.
      */
     private void exitWhenRatisStops() {
         store.stopped.join();
