@@ -3,9 +3,9 @@
 return {
   regression = {
     cause = "recovers/failed-restart: SegmentedRaftLogCache.java in validateAdding: IllegalStateException",
-    check = "recovers", failed = 2, tried = 3, seeds = 7,
+    check = "recovers", failed = 4, tried = 7, seeds = 7,
   },
-  nodes = 3, time = 4, settle = 8, min_ops = 1, disk_faults = true,
+  nodes = 3, time = 7, settle = 8, min_ops = 1, disk_faults = true,
   cluster = { processors = 1 },
   settings = { snapshots = "1000" },
   workload = register { keys = 1, clients = 3, rate = 10 },
@@ -13,7 +13,7 @@ return {
     local leader = cluster:await_leader()
     sleep(0.3)
     cluster:during(disk.error(leader, { sync = 1, file = "log_inprogress_*" }), 0.6)
-    sleep(3)
+    sleep(6)
     cluster:power_loss(leader, { keep = 0 })
   end,
 }
