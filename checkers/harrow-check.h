@@ -32,7 +32,7 @@ typedef struct harrow_history harrow_history;
 typedef struct harrow_result harrow_result;
 
 #define HARROW_CHECK_VERSION_MAJOR 0
-#define HARROW_CHECK_VERSION_MINOR 7
+#define HARROW_CHECK_VERSION_MINOR 8
 #define HARROW_CHECK_VERSION_PATCH 0
 
 /* Version 1.2.3 has the number 10203, which works in #if, and the string "1.2.3". */
