@@ -43,7 +43,7 @@ static uint64_t unit_seconds(const char *unit) {
 int parse_seconds(const char *text, uint64_t *ns) {
     const char *at = NULL;
     uint64_t seconds = 0;
-    if (parse_u64(text, TIME_MAX_S, &seconds, &at)) return -1;
+    if (parse_u64(text, RUN_MAX_S, &seconds, &at)) return -1;
     *ns = seconds * NS_PER_S;
     if (*at == '.') {
         uint64_t unit = NS_PER_S / 10;
@@ -52,7 +52,7 @@ int parse_seconds(const char *text, uint64_t *ns) {
     if (strcmp(at, "ms") == 0) return (*ns /= 1000) ? 0 : -1;
     if (unit_seconds(at) > 3600) return -1;
     if (*at) *ns *= unit_seconds(at);
-    return *ns == 0 || *ns > TIME_MAX_S * NS_PER_S ? -1 : 0;
+    return *ns == 0 || *ns > RUN_MAX_S * NS_PER_S ? -1 : 0;
 }
 
 /* Parses an age such as 30d. The unit is required, or "--older 30" would prune all but the last 30 seconds. */

@@ -83,7 +83,7 @@ static void proc_zero_numbers(struct proc_file *f) {
 }
 
 static uint64_t uptime_ns(const struct thread *t) {
-    return host_time_ns(t->k, t->program->host, TIME_MONOTONIC);
+    return host_time_ns(t->k, t->program->host, BASE_MONOTONIC);
 }
 
 static uint32_t processors(const struct proc_file *f) {
@@ -98,7 +98,7 @@ static void proc_uptime(struct proc_file *f) {
 
 static void proc_machine_stat(struct proc_file *f) {
     const struct thread *t = f->reader;
-    uint64_t up_ns = uptime_ns(t), boot_ns = host_time_ns(t->k, t->program->host, TIME_WALL) - up_ns;
+    uint64_t up_ns = uptime_ns(t), boot_ns = host_time_ns(t->k, t->program->host, BASE_WALL) - up_ns;
     buffer_printf(&f->text, "cpu  0 0 0 %" PRIu64 " 0 0 0 0 0 0\n", up_ns / PROC_TICK_NS * processors(f));
     for (uint32_t i = 0; i < processors(f); i++)
         buffer_printf(&f->text, "cpu%u 0 0 0 %" PRIu64 " 0 0 0 0 0 0\n", i, up_ns / PROC_TICK_NS);

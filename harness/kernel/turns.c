@@ -45,7 +45,7 @@ static void on_clone(struct thread *t, bool is_vfork) {
     thread_make_ready(child);
     if (!is_vfork) return;
     t->key = (uint64_t)tid;
-    t->deadline = (struct deadline){TIME_NEVER};
+    t->deadline = (struct deadline){BASE_NEVER};
     thread_wait(t, WAIT_VFORK);
 }
 

@@ -15,7 +15,7 @@
 
 /* The longest main phase, whether the scenario, --set or --time gives it. Times in nanoseconds stay exact in a double
  * for nine times as long. */
-#define TIME_MAX_S 1000000u
+#define RUN_MAX_S 1000000u
 
 struct membership;
 struct nemesis_log;

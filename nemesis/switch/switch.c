@@ -26,7 +26,7 @@
 #include "base/thread.h"
 #include "nemesis/switch/internal.h"
 
-#define TIME_SLICE_NS (100 * NS_PER_US)
+#define SLICE_NS (100 * NS_PER_US)
 #define NICE_VALUE (-10) /* gives the thread nine times a node's processor share, which does not starve the nodes */
 #define SPIN_NS (50 * NS_PER_US)
 #define SPIN_PERIOD_NS NS_PER_MS
@@ -48,7 +48,7 @@ struct sched_params { /* struct sched_attr, which older headers lack */
 };
 
 static bool set_ordinary_policy(int32_t nice) {
-    const struct sched_params a = {.size = sizeof a, .policy = SCHED_OTHER, .nice = nice, .slice_ns = TIME_SLICE_NS};
+    const struct sched_params a = {.size = sizeof a, .policy = SCHED_OTHER, .nice = nice, .slice_ns = SLICE_NS};
     return syscall(SYS_sched_setattr, 0, &a, 0) == 0;
 }
 

@@ -136,7 +136,7 @@ struct descriptor_path descriptor_path(int fd) {
 
 /* Two changes in one instant still get different times. */
 static struct statx_timestamp inode_time_now(struct kernel *k, uint8_t host) {
-    uint64_t ns = host_time_ns(k, host, TIME_WALL), *last_ns = &k->inodes->stamped_ns[host];
+    uint64_t ns = host_time_ns(k, host, BASE_WALL), *last_ns = &k->inodes->stamped_ns[host];
     *last_ns = ns = ns <= *last_ns && *last_ns - ns < NS_PER_MS ? *last_ns + 1 : ns;
     return (struct statx_timestamp){.tv_sec = (int64_t)(ns / NS_PER_S), .tv_nsec = (uint32_t)(ns % NS_PER_S)};
 }

@@ -34,7 +34,7 @@ static void wait_for_disk(struct thread *t, int64_t result) {
     kernel_hash_add(k, hash_mix(k->now_ns, t->program->host));
     t->sync.running = true;
     t->sync.result = result;
-    t->deadline = hangs ? (struct deadline){0} : (struct deadline){TIME_SIMULATED, k->now_ns + duration_ns};
+    t->deadline = hangs ? (struct deadline){0} : (struct deadline){BASE_SIMULATED, k->now_ns + duration_ns};
     t->key = hangs;
     thread_wait(t, WAIT_DISK);
 }

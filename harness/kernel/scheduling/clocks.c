@@ -73,19 +73,19 @@ static uint64_t monotonic_now_ns(const struct kernel *k, uint8_t host) {
 }
 
 static uint64_t offset_ns(const struct host_state *h, enum time_base base) {
-    if (base != TIME_WALL) return 0;
+    if (base != BASE_WALL) return 0;
     return KERNEL_WALL_START_NS - MONOTONIC_START_NS + (uint64_t)(h->wall_ns + h->clock.wall_offset_ns);
 }
 
 uint64_t host_time_ns(const struct kernel *k, uint8_t host, enum time_base base) {
-    if (base == TIME_SIMULATED) return k->now_ns;
+    if (base == BASE_SIMULATED) return k->now_ns;
     return later_of(monotonic_now_ns(k, host), page_of(k, host)->last_ns) + offset_ns(&k->scheduler->hosts[host], base);
 }
 
 /* An offset of one program changes only what it reads. Its deadlines are converted to the host's clock when it sets
  * them, so they do not move with that offset. */
 static int64_t own_offset_ns(const struct thread *t, enum time_base base) {
-    return base == TIME_WALL ? host_of(t)->program_offset_ns[t->program->number] : 0;
+    return base == BASE_WALL ? host_of(t)->program_offset_ns[t->program->number] : 0;
 }
 
 struct deadline deadline_at(const struct thread *t, enum time_base base, uint64_t ns) {
@@ -97,17 +97,17 @@ void clock_page_update(struct thread *t) {
     struct clock_page *page = page_of(t->k, t->program->host);
     page->now_ns = monotonic_now_ns(t->k, t->program->host);
     page->limit_ns = later_of(page->limit_ns, page->now_ns + AHEAD_MAX_NS);
-    page->wall_offset_ns = offset_ns(host_of(t), TIME_WALL) + (uint64_t)own_offset_ns(t, TIME_WALL);
+    page->wall_offset_ns = offset_ns(host_of(t), BASE_WALL) + (uint64_t)own_offset_ns(t, BASE_WALL);
 }
 
 struct clock clock_find(const struct thread *t, clockid_t id) {
     int bit = id >= 0 && id <= CLOCK_TAI ? 1 << id : 0;
-    if (bit & WALL_CLOCKS) return (struct clock){TIME_WALL};
-    return bit & MONOTONIC_CLOCKS ? (struct clock){TIME_MONOTONIC} : processor_clock_find(t, id);
+    if (bit & WALL_CLOCKS) return (struct clock){BASE_WALL};
+    return bit & MONOTONIC_CLOCKS ? (struct clock){BASE_MONOTONIC} : processor_clock_find(t, id);
 }
 
 static uint64_t clock_time_ns(const struct kernel *k, uint8_t host, struct clock clock) {
-    return clock.base == TIME_PROCESSOR ? processor_clock_ns(k, clock) : host_time_ns(k, host, clock.base);
+    return clock.base == BASE_PROCESSOR ? processor_clock_ns(k, clock) : host_time_ns(k, host, clock.base);
 }
 
 static uint64_t remaining_ns(const struct thread *t) {
@@ -116,8 +116,8 @@ static uint64_t remaining_ns(const struct thread *t) {
 }
 
 uint64_t deadline_time_ns(const struct kernel *k, uint8_t host, struct deadline d) {
-    if (d.base == TIME_NEVER || d.base == TIME_PROCESSOR) return NEVER;
-    if (d.base == TIME_SIMULATED) return later_of(d.ns, k->now_ns);
+    if (d.base == BASE_NEVER || d.base == BASE_PROCESSOR) return NEVER;
+    if (d.base == BASE_SIMULATED) return later_of(d.ns, k->now_ns);
     uint64_t now_ns = monotonic_now_ns(k, host) + offset_ns(&k->scheduler->hosts[host], d.base);
     uint64_t left_ns = later_of(d.ns, now_ns) - now_ns;
     int64_t drift_ppm = host_drift_ppm(&k->scheduler->hosts[host]);
@@ -127,11 +127,11 @@ uint64_t deadline_time_ns(const struct kernel *k, uint8_t host, struct deadline 
 }
 
 bool deadline_has_passed(const struct thread *t) {
-    return t->deadline.base != TIME_NEVER && !remaining_ns(t);
+    return t->deadline.base != BASE_NEVER && !remaining_ns(t);
 }
 
 struct deadline deadline_after(const struct thread *t, uint64_t duration_ns) {
-    return (struct deadline){TIME_MONOTONIC, host_time_ns(t->k, t->program->host, TIME_MONOTONIC) + duration_ns};
+    return (struct deadline){BASE_MONOTONIC, host_time_ns(t->k, t->program->host, BASE_MONOTONIC) + duration_ns};
 }
 
 bool time_to_ns(const uint64_t time[2], uint64_t unit_ns, uint64_t *ns) {
@@ -142,7 +142,7 @@ bool time_to_ns(const uint64_t time[2], uint64_t unit_ns, uint64_t *ns) {
 /* Reads a timespec or timeval into a deadline on `base`. As in select, a timeval may hold seconds as microseconds. */
 static bool read_time(struct thread *t, uint64_t at, uint64_t unit_ns, enum time_base base, struct deadline *out) {
     uint64_t time[2];
-    *out = (struct deadline){TIME_NEVER};
+    *out = (struct deadline){BASE_NEVER};
     if (!at) return true;
     bool is_mapped = memory_read(t, at, time, sizeof time);
     if (!is_mapped || time[0] > INT64_MAX || time[1] >= (unit_ns == 1 ? NS_PER_S : UINT32_MAX)) {
@@ -154,7 +154,7 @@ static bool read_time(struct thread *t, uint64_t at, uint64_t unit_ns, enum time
 }
 
 bool deadline_read_relative(struct thread *t, uint64_t at, uint64_t unit_ns, struct deadline *out) {
-    if (!read_time(t, at, unit_ns, TIME_MONOTONIC, out)) return false;
+    if (!read_time(t, at, unit_ns, BASE_MONOTONIC, out)) return false;
     if (out->base) *out = deadline_after(t, out->ns);
     return true;
 }
@@ -218,7 +218,7 @@ void handle_clock_read(struct thread *t) {
         syscall_return(t, -EINVAL);
         return;
     }
-    if (!clock_take_reading(t, clock.base == TIME_PROCESSOR)) return;
+    if (!clock_take_reading(t, clock.base == BASE_PROCESSOR)) return;
     uint64_t ns = clock_time_ns(t->k, t->program->host, clock) + (uint64_t)own_offset_ns(t, clock.base);
     uint64_t seconds = ns / NS_PER_S;
     bool written;
@@ -242,7 +242,7 @@ bool thread_emulate_rdtsc(struct thread *t) {
     if (!memory_read(t, r.rip, code, sizeof code)) memory_read(t, r.rip, code, 2);
     bool rdtscp = memcmp(code, "\x0f\x01\xf9", 3) == 0, rdtsc = memcmp(code, "\x0f\x31", 2) == 0;
     if (!rdtscp && !rdtsc) return false;
-    uint64_t now_ns = host_time_ns(t->k, t->program->host, TIME_MONOTONIC);
+    uint64_t now_ns = host_time_ns(t->k, t->program->host, BASE_MONOTONIC);
     h->ticks = h->ticks + TICKS_STEP > now_ns ? h->ticks + TICKS_STEP : now_ns;
     r.rax = h->ticks & UINT32_MAX;
     r.rdx = h->ticks >> 32;
@@ -263,7 +263,7 @@ static void sleep_on_processor_clock(struct thread *t, struct sleep_call call) {
     uint64_t now_ns = processor_clock_ns(t->k, call.clock);
     if (!t->wake) {
         struct deadline time;
-        if (!read_time(t, call.time_at, 1, TIME_PROCESSOR, &time)) return;
+        if (!read_time(t, call.time_at, 1, BASE_PROCESSOR, &time)) return;
         t->progress = (time.base ? time.ns : SECONDS_MAX * NS_PER_S) + (call.absolute ? 0 : now_ns);
     }
     if (now_ns >= t->progress) {
@@ -312,7 +312,7 @@ void handle_sleep(struct thread *t) {
         syscall_return(t, -EINVAL);
     else if (!call.time_at)
         syscall_return(t, -EFAULT);
-    else if (call.clock.base == TIME_PROCESSOR)
+    else if (call.clock.base == BASE_PROCESSOR)
         sleep_on_processor_clock(t, call);
     else
         sleep_on_host_clock(t, call);
@@ -350,8 +350,8 @@ static bool may_set_clock(struct thread *t) {
 static int jump_to(struct thread *t, uint64_t wall_ns) {
     struct kernel *k = t->k;
     uint8_t host = t->program->host;
-    if (wall_ns / NS_PER_S >= SETTABLE_SECONDS_MAX || wall_ns < host_time_ns(k, host, TIME_MONOTONIC)) return -EINVAL;
-    int64_t jump_ns = (int64_t)(wall_ns - host_time_ns(k, host, TIME_WALL));
+    if (wall_ns / NS_PER_S >= SETTABLE_SECONDS_MAX || wall_ns < host_time_ns(k, host, BASE_MONOTONIC)) return -EINVAL;
+    int64_t jump_ns = (int64_t)(wall_ns - host_time_ns(k, host, BASE_WALL));
     trace(k, "%s moves its clock by %lld us", host_name(k, host).text, (long long)(jump_ns / (int64_t)NS_PER_US));
     host_of(t)->wall_ns += jump_ns;
     clock_page_update(t);
@@ -377,7 +377,7 @@ void handle_clock_set(struct thread *t) {
 static int jump_by(struct thread *t, const struct timex *x) {
     uint64_t unit_ns = x->modes & ADJ_NANO ? 1 : NS_PER_US, fraction = (uint64_t)x->time.tv_usec;
     if (fraction >= NS_PER_S / unit_ns || (uint64_t)x->time.tv_sec + SECONDS_MAX > 2 * SECONDS_MAX) return -EINVAL;
-    uint64_t now_ns = host_time_ns(t->k, t->program->host, TIME_WALL);
+    uint64_t now_ns = host_time_ns(t->k, t->program->host, BASE_WALL);
     return jump_to(t, now_ns + (uint64_t)x->time.tv_sec * NS_PER_S + fraction * unit_ns);
 }
 
@@ -413,7 +413,7 @@ static int adjust(struct thread *t, const struct timex *x) {
 /* A host believes that its clock is synchronized, whatever the faults do. */
 static bool write_state(const struct thread *t, uint64_t at, unsigned modes) {
     const struct clock_tuning *c = &host_of(t)->tuning;
-    uint64_t now_ns = host_time_ns(t->k, t->program->host, TIME_WALL);
+    uint64_t now_ns = host_time_ns(t->k, t->program->host, BASE_WALL);
     uint64_t fraction = now_ns % NS_PER_S / (c->status & STA_NANO ? 1 : NS_PER_US);
     struct timex x;
     memset(&x, 0, sizeof x); /* also the padding */

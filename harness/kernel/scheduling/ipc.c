@@ -74,7 +74,7 @@ static bool has_value(struct thread *t, uint32_t expected) {
 
 static void futex_wait(struct thread *t) {
     if (!t->wake) {
-        enum time_base base = t->args[1] & FUTEX_CLOCK_REALTIME ? TIME_WALL : TIME_MONOTONIC;
+        enum time_base base = t->args[1] & FUTEX_CLOCK_REALTIME ? BASE_WALL : BASE_MONOTONIC;
         uint64_t timeout_at = t->args[3];
         if (command_of(t) == FUTEX_WAIT ? !deadline_read_relative(t, timeout_at, 1, &t->deadline)
                                         : !deadline_read_absolute(t, timeout_at, base, &t->deadline))
@@ -169,7 +169,7 @@ void handle_blocking(struct thread *t) {
         if (!t->wake && !deadline_read_relative(t, args[3], 1, &t->deadline)) return;
         args[3] = 0;
     } else if (is_queue) {
-        if (!t->wake && !deadline_read_absolute(t, args[4], TIME_WALL, &t->deadline)) return;
+        if (!t->wake && !deadline_read_absolute(t, args[4], BASE_WALL, &t->deadline)) return;
         args[4] = 0;
     }
     if (!syscall_try(t, args))

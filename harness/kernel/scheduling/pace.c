@@ -111,7 +111,7 @@ bool pace_before_call(struct thread *t) {
     if (t->wake &&
         (t->schedule->wait == WAIT_BUSY || t->schedule->wait == WAIT_POLLING || t->schedule->wait == WAIT_PREEMPTED)) {
         t->wake = WAKE_NONE;
-        t->deadline = (struct deadline){TIME_NEVER};
+        t->deadline = (struct deadline){BASE_NEVER};
     } else if (t->wake && t->schedule->wait != WAIT_CLOCK &&
                t->k->now_ns > t->schedule->pace.waits_from_ns + BREAK_NS) {
         t->schedule->pace.fruitless_calls = 0; /* it has really waited, so it no longer counts as polling */

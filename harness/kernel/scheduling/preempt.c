@@ -60,7 +60,7 @@ bool preempt_at_call(struct thread *t) {
     p->evidence.offered += is_offered;
     if (!is_offered || prng_below(&p->prng, CALLS_PER_HOLD)) return java_handle_futex(t);
     const struct kernel_syscall *call = kernel_syscall(t->call);
-    t->deadline = (struct deadline){TIME_SIMULATED, t->k->now_ns + preempt_draw_hold_ns(t, call ? call->name : "?")};
+    t->deadline = (struct deadline){BASE_SIMULATED, t->k->now_ns + preempt_draw_hold_ns(t, call ? call->name : "?")};
     thread_wait(t, WAIT_PREEMPTED);
     return true;
 }

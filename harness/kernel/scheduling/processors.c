@@ -95,14 +95,14 @@ void processor_charge(struct thread *t, uint64_t ns) {
 
 struct clock processor_clock_find(const struct thread *t, clockid_t id) {
     bool is_own = id == CLOCK_PROCESS_CPUTIME_ID || id == CLOCK_THREAD_CPUTIME_ID;
-    if (!is_own && (id >= 0 || (id & CLOCK_OF_DEVICE) == CLOCK_OF_DEVICE)) return (struct clock){TIME_NEVER};
+    if (!is_own && (id >= 0 || (id & CLOCK_OF_DEVICE) == CLOCK_OF_DEVICE)) return (struct clock){BASE_NEVER};
     pid_t inner = is_own ? 0 : ~id >> CLOCK_FLAG_BITS;
     if (is_own ? id == CLOCK_THREAD_CPUTIME_ID : id & CLOCK_OF_THREAD) {
         const struct thread *owner = inner ? thread_with_tid(t->program, inner) : t;
-        return owner ? (struct clock){TIME_PROCESSOR, .thread = owner->tid} : (struct clock){TIME_NEVER};
+        return owner ? (struct clock){BASE_PROCESSOR, .thread = owner->tid} : (struct clock){BASE_NEVER};
     }
     const struct program *owner = inner ? program_with_pid(t->program, inner) : t->program;
-    return owner ? (struct clock){TIME_PROCESSOR, .program = owner->pid} : (struct clock){TIME_NEVER};
+    return owner ? (struct clock){BASE_PROCESSOR, .program = owner->pid} : (struct clock){BASE_NEVER};
 }
 
 uint64_t processor_clock_ns(const struct kernel *k, struct clock clock) {
@@ -138,7 +138,7 @@ void handle_times(struct thread *t) {
     struct tms used = {.tms_utime = (clock_t)(p->schedule->processor_ns / PROC_TICK_NS),
                        .tms_cutime = (clock_t)(p->schedule->children_processor_ns / PROC_TICK_NS)};
     bool written = !t->args[0] || memory_write(t, t->args[0], &used, sizeof used);
-    syscall_return(t, written ? (int64_t)(host_time_ns(t->k, p->host, TIME_MONOTONIC) / PROC_TICK_NS) : -EFAULT);
+    syscall_return(t, written ? (int64_t)(host_time_ns(t->k, p->host, BASE_MONOTONIC) / PROC_TICK_NS) : -EFAULT);
 }
 
 /* Leaves the time of a program that has ended with its parent, until the parent waits for it. */

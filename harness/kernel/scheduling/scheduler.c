@@ -52,7 +52,7 @@ struct program *program_add(struct kernel *k, pid_t pid, uint8_t host) {
     struct program *p = xmalloc(sizeof *p);
     *p = (struct program){.k = k, .pid = pid, .root_pid = pid, .status_fd = -1, .host = host};
     p->schedule = xcalloc(1, sizeof *p->schedule);
-    p->schedule->started_ns = host_time_ns(k, host, TIME_MONOTONIC);
+    p->schedule->started_ns = host_time_ns(k, host, BASE_MONOTONIC);
     p->schedule->go_epoll.copy = -1;
     p->pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
     ARRAY_ROOM(tracer->programs, tracer->programs_count, tracer->programs_capacity);
@@ -291,7 +291,7 @@ void syscall_block(struct thread *t, enum wait_kind wait, int64_t timeout_result
 
 void thread_hold(struct thread *t, uint64_t duration_ns) {
     if (t->in_call) syscall_finish(t);
-    t->deadline = (struct deadline){TIME_SIMULATED, t->k->now_ns + duration_ns};
+    t->deadline = (struct deadline){BASE_SIMULATED, t->k->now_ns + duration_ns};
     thread_wait(t, WAIT_HELD);
 }
 

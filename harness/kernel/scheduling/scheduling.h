@@ -217,8 +217,8 @@ void futex_recheck(struct kernel *k, uint8_t host); /* wakes threads whose futex
 #define SECONDS_MAX (UINT64_C(1) << 33) /* a longer timeout never expires */
 
 struct clock {
-    enum time_base base;   /* TIME_NEVER if there is no such clock */
-    pid_t thread, program; /* for TIME_PROCESSOR, one of them is not 0 */
+    enum time_base base;   /* BASE_NEVER if there is no such clock */
+    pid_t thread, program; /* for BASE_PROCESSOR, one of them is not 0 */
 };
 
 /* A timeout that is NULL gives no deadline. For an invalid one, these two answer the call and return false. */

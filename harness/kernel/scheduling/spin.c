@@ -168,7 +168,7 @@ static void hold(struct thread *t, const struct step *steps, size_t count) {
     t->stretch.held_ns = t->k->now_ns;
     if (!timed_out || t->stretch.slices) t->stretch.holds_from_ns = t->k->now_ns;
     t->awaited_signals = 0;
-    t->deadline = (struct deadline){TIME_SIMULATED, t->k->now_ns + (FIRST_HOLD_NS << 2 * s->growths)};
+    t->deadline = (struct deadline){BASE_SIMULATED, t->k->now_ns + (FIRST_HOLD_NS << 2 * s->growths)};
     thread_wait(t, WAIT_SPINNING);
 }
 

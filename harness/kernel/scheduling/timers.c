@@ -88,7 +88,7 @@ static void timer_schedule(struct kernel *k, struct timer *timer) {
 }
 
 static uint64_t time_on(const struct kernel *k, const struct timer *timer, enum time_base base) {
-    return base == TIME_PROCESSOR ? processor_clock_ns(k, timer->clock) : host_time_ns(k, timer->host, base);
+    return base == BASE_PROCESSOR ? processor_clock_ns(k, timer->clock) : host_time_ns(k, timer->host, base);
 }
 
 static uint64_t timer_take_expiries(const struct kernel *k, struct timer *timer) { /* moves `due` past the present */
@@ -96,7 +96,7 @@ static uint64_t timer_take_expiries(const struct kernel *k, struct timer *timer)
     if (!timer->due.base || now_ns < timer->due.ns) return 0;
     uint64_t count = timer->period_ns ? (now_ns - timer->due.ns) / timer->period_ns + 1 : 1;
     timer->due.ns += count * timer->period_ns;
-    if (!timer->period_ns) timer->due.base = TIME_NEVER;
+    if (!timer->period_ns) timer->due.base = BASE_NEVER;
     return count;
 }
 
@@ -173,7 +173,7 @@ void timer_on_due(struct kernel *k, uint64_t payload) {
 
 void timers_check_processor_time(struct kernel *k) {
     for (size_t i = 0; i < k->scheduler->timers_count; i++)
-        if (k->scheduler->timers[i].due.base == TIME_PROCESSOR) expire(k, &k->scheduler->timers[i]);
+        if (k->scheduler->timers[i].due.base == BASE_PROCESSOR) expire(k, &k->scheduler->timers[i]);
 }
 
 void timers_on_clock_change(struct kernel *k, uint8_t host, bool jumped) {
@@ -208,8 +208,8 @@ static void timer_get(struct thread *t, const struct timer *timer, uint64_t at) 
 
 /* Only an absolute time follows jumps of the wall clock. */
 static void arm(struct kernel *k, struct timer *timer, uint64_t value_ns, uint64_t period_ns, bool absolute) {
-    enum time_base base = timer->clock.base == TIME_WALL && !absolute ? TIME_MONOTONIC : timer->clock.base;
-    timer->due = (struct deadline){value_ns ? base : TIME_NEVER, value_ns + (absolute ? 0 : time_on(k, timer, base))};
+    enum time_base base = timer->clock.base == BASE_WALL && !absolute ? BASE_MONOTONIC : timer->clock.base;
+    timer->due = (struct deadline){value_ns ? base : BASE_NEVER, value_ns + (absolute ? 0 : time_on(k, timer, base))};
     timer->period_ns = value_ns || timer->kind == TIMER_DESCRIPTOR ? period_ns : 0;
     timer->overruns = timer->delivered_overruns = 0;
     timer_schedule(k, timer);
@@ -356,7 +356,7 @@ void handle_timerfd(struct thread *t) {
     } else if (flags & ~all_flags) {
         syscall_return(t, -EINVAL);
     } else if (timer_set(t, timer, t->args[2], t->args[3], flags & TFD_TIMER_ABSTIME)) {
-        timer->cancel_on_set = flags == all_flags && timer->clock.base == TIME_WALL;
+        timer->cancel_on_set = flags == all_flags && timer->clock.base == BASE_WALL;
         if (timer->canceled && timer->cancel_on_set && timer->due.base) syscall_return(t, -ECANCELED);
         reset(timer, copy);
         timer->expiries = timer_take_expiries(t->k, timer);

@@ -36,7 +36,7 @@ void syscall_begin(struct thread *t, bool at_entry) {
     t->call = (enum syscall_number)r->orig_rax;
     t->call_address = r->rip - SYSCALL_BYTES;
     t->wake = WAKE_NONE;
-    t->deadline = (struct deadline){TIME_NEVER};
+    t->deadline = (struct deadline){BASE_NEVER};
     t->progress = t->key = t->awaited_signals = 0;
 }
 

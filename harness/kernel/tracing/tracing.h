@@ -56,7 +56,7 @@ struct registers { /* of x86-64, in the order of ptrace */
     uint64_t fs_base, gs_base, ds, es, fs, gs;
 };
 
-enum time_base { TIME_NEVER, TIME_SIMULATED, TIME_MONOTONIC, TIME_WALL, TIME_PROCESSOR /* only for timers */ };
+enum time_base { BASE_NEVER, BASE_SIMULATED, BASE_MONOTONIC, BASE_WALL, BASE_PROCESSOR /* only for timers */ };
 
 struct deadline { /* a time on one of a host's clocks, so that it follows drift and jumps */
     enum time_base base;

@@ -31,7 +31,7 @@ struct check_program check_program_read(lua_State *L, int at) {
     argv[count] = NULL;
     out.argv = argv;
 
-    fields_seconds(&f, "timeout", 0.001, TIME_MAX_S, &out.timeout_ns);
+    fields_seconds(&f, "timeout", 0.001, RUN_MAX_S, &out.timeout_ns);
     fields_end(&f);
     return out;
 }

@@ -4,7 +4,7 @@
 #include "harness/script/runtime/runtime.h"
 #include "targets/target.h"
 
-#define TIME_MIN_S 1e-9 /* like --time, it may be anything but 0 */
+#define RUN_MIN_S 1e-9 /* like --time, it may be anything but 0 */
 #define SETTLE_MAX_S 86400.0
 #define REGRESSION_SEEDS_MAX 1000000000u
 #define SCRAPE_INTERVAL_MIN_S 0.01 /* more scrapes would be a workload of their own */
@@ -161,7 +161,7 @@ static void read_metrics(struct fields *outer, struct metrics_request *out) {
 
     *out = (struct metrics_request){selectors, (uint32_t)count, NS_PER_S / 2};
     struct fields f = fields_within(outer, "metrics");
-    fields_seconds(&f, "interval", SCRAPE_INTERVAL_MIN_S, TIME_MAX_S, &out->interval_ns);
+    fields_seconds(&f, "interval", SCRAPE_INTERVAL_MIN_S, RUN_MAX_S, &out->interval_ns);
     lua_pop(L, 1);
 }
 
@@ -312,7 +312,7 @@ void scenario_read(lua_State *L) {
         fields_string(&f, "needs", &out->operation);
     target_settings_read(&f);
     read_nodes(&f, &out->world);
-    fields_seconds(&f, "time", TIME_MIN_S, TIME_MAX_S, &out->time_ns);
+    fields_seconds(&f, "time", RUN_MIN_S, RUN_MAX_S, &out->time_ns);
     fields_seconds(&f, "settle", 0.1, SETTLE_MAX_S, &out->settle_ns);
     fields_count(&f, "min_ops", 0, 1000000000, &out->min_ops);
     workload_read(&f);

@@ -29,8 +29,8 @@ static void read_surge(const struct fields *scenario) {
 
     struct fields f = fields_within(scenario, "surge");
     struct surge surge = {.to_ns = UINT64_MAX};
-    bool has_from = fields_seconds(&f, "from", 0, TIME_MAX_S, &surge.from_ns);
-    fields_seconds(&f, "to", 0, TIME_MAX_S, &surge.to_ns);
+    bool has_from = fields_seconds(&f, "from", 0, RUN_MAX_S, &surge.from_ns);
+    fields_seconds(&f, "to", 0, RUN_MAX_S, &surge.to_ns);
     bool has_factor = fields_number(&f, "factor", FACTOR_MIN, FACTOR_MAX, &surge.factor);
     fields_end(&f);
 

@@ -96,7 +96,7 @@ static uint64_t estimate_time_left_ns(const struct search *s) {
     if (used == 0) return 0;
     double left_ns = (double)(now_ns - s->start_wall_ns) * (1 - used) / used;
     if (deadline_ns) left_ns = MIN(left_ns, (double)deadline_ns - (double)now_ns);
-    return (uint64_t)MAX(1, MIN(left_ns, (double)(TIME_MAX_S * NS_PER_S)));
+    return (uint64_t)MAX(1, MIN(left_ns, (double)(RUN_MAX_S * NS_PER_S)));
 }
 
 static void on_tick(void *ctx) {
