@@ -2,12 +2,12 @@
 #
 # One set of rules builds every variant; a variant is a few settings and a folder of its own:
 #     make                                                      build/harrow, gcc -O2
-#     make BUILD=build/clang CC=clang-22 OPT=-O0                   build/clang/harrow
+#     make BUILD=build/clang CC=clang-22 OPT=-O0                build/clang/harrow
 #     make BUILD=build/asan SANITIZE=address,undefined          build/asan/harrow
 # A folder is rebuilt when its settings change. compiler.mk has the flags of the compiler and the linker.
 
 ifeq ($(origin CC),default)
-CC := gcc
+CC := $(or $(shell base/compiler.sh),gcc)
 endif
 OPT := -O2
 # Optimizing the test cases takes longer than running them.
@@ -219,7 +219,7 @@ stamp = @mkdir -p $(@D) && { printf '%s\n' '$(1)' | cmp -s - $@ || printf '%s\n'
 
 $(BUILD)/flags: FORCE
 	@$(CC) $(language_flags) -E -x c /dev/null >/dev/null || \
-		{ echo "harrow needs a compiler for C23, such as GCC 16 or clang 22; name it with CC=" >&2; exit 1; }
+		{ echo "$(CC) lacks C23; 'make deps' installs a compiler, or name GCC 14 or later with CC=" >&2; exit 1; }
 	@pkg-config --print-errors --exists '$(PACKAGES_LEAST)' && $(has_http_parser) || \
 		{ echo "libraries are missing or too old (see above); 'make deps' installs them" >&2; exit 1; }
 	$(call stamp,$(compile) $(library_flags) $(inline_flags) $(TEST_OPT))

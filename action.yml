@@ -40,7 +40,6 @@ runs:
       run: |
         if ! "$FOLDER/harrow" --version 2>/dev/null; then
           cd "$GITHUB_ACTION_PATH"
-          gcc -std=c23 -E -x c /dev/null >/dev/null 2>&1 || export CC=gcc-14 # the default of Ubuntu 24.04 lacks C23
           make -j"$(nproc)" build/harrow
           install -D -t "$FOLDER" build/harrow
         fi
@@ -52,7 +51,7 @@ runs:
       with:
         key: ${{ steps.prepare.outputs.key }}
         path: ${{ steps.prepare.outputs.folder }}
-    # Real processes need user namespaces, which Ubuntu 24.04 restricts. A self-hosted runner keeps its settings.
+    # Real processes need user namespaces, which Ubuntu restricts. A self-hosted runner keeps its settings.
     - name: Allow user namespaces
       if: runner.environment == 'github-hosted'
       shell: bash

@@ -16,7 +16,8 @@ if [ ! -x "$folder/harrow" ]; then
     git cat-file -e "$commit^{commit}" 2>/dev/null || exit 0
     rm -rf "$folder/tree"
     git archive --prefix=tree/ "$commit" | tar -x -C "$folder"
-    MAKEFLAGS='' make -s -C "$folder/tree" -j"$(nproc)" "${settings[@]}" WERROR= build/harrow >/dev/null
+    CC=${CC:-$(base/compiler.sh)} MAKEFLAGS='' \
+        make -s -C "$folder/tree" -j"$(nproc)" "${settings[@]}" WERROR= build/harrow >/dev/null
     mv "$folder/tree/build/harrow" "$folder"
     rm -rf "$folder/tree"
 fi

@@ -11,8 +11,9 @@ expect_found "it stops that of CI" ' -Werror ' "$(compile_command "$(grep -o 'WE
 
 command -v dpkg-deb >/dev/null || { skip "the set-up: dpkg is not installed"; finish; }
 umask 022
-mkdir -p bin "a checkout/.ci" server/{DEBIAN,usr/bin}
+mkdir -p bin "a checkout"/{.ci,base} server/{DEBIAN,usr/bin}
 cp "$tree/.ci/deps" "a checkout/.ci"
+cp "$tree/base/compiler.sh" "a checkout/base"
 cat >"a checkout/.ci/packages" <<'END'
 build install g++ liba-dev|libb-dev # a comment
 check unpack server-VERSION
@@ -29,6 +30,7 @@ printf '%s\n' libb-dev liba-dev >known
 export STATE=$PWD PATH=$PWD/bin:$PATH
 stand_in() { printf '#!/bin/sh\n%s\n' "$2" >"bin/$1" && chmod +x "bin/$1"; }
 stand_in sudo 'exec "$@"'
+stand_in gcc true
 stand_in dpkg 'echo amd64'
 stand_in dpkg-query 'cat "$STATE/installed"'
 stand_in apt-cache 'case $* in
@@ -46,6 +48,7 @@ esac
 case $* in
     *--print-uris*) echo "After this operation, 7 MB of additional disk space will be used." ;;
     *download\ server-17) cp "$STATE/server-17_1_all.deb" . ;;
+    *\ install\ gcc) cp "$STATE/packaged-gcc" "$STATE/bin/gcc" && echo "installed amd64 gcc," >>"$STATE/installed" ;;
     *\ install\ *) echo "$*" | sed "s/.* install //" >>"$STATE/requested" ;;
 esac'
 
@@ -109,4 +112,38 @@ machine_has 'amd64 g++,'
 mv known updated && touch known
 deps build
 expect_same "without package lists, it chooses after updating them" libb-dev "$(<requested)"
+
+unset CC MAKEFLAGS
+for compiler in gcc gcc-{14,15,16} clang-22; do stand_in "$compiler" false; done
+for offered in 'gcc-12 clang-14 clang-22' 'gcc-13 clang-22 gcc-14'; do
+    compiler=${offered##* }
+    machine_has 'amd64 g++,' 'amd64 liba-dev,'
+    tr ' ' '\n' <<<"$offered" >known
+    deps build
+    expect_same "if gcc lacks C23, it installs $compiler of $offered" "$compiler" "$(<requested)"
+
+    stand_in "$compiler" true
+    expect_found "and make then chooses $compiler" "&& $compiler -std=c23 " "$(compile_command)"
+    deps build
+    expect_same "and the set-up is then silent" "0$compiler" "$status$out$err$(<requested)"
+    stand_in "$compiler" false
+done
+machine_has 'amd64 g++,' 'amd64 liba-dev,'
+CC=mine deps build
+expect_same "it installs no compiler if the user names one" 0 "$status$out$err$(<requested)"
+
+mkdir tools
+find /usr/bin/ -mindepth 1 -maxdepth 1 ! -name 'gcc*' -exec ln -s -t tools {} +
+echo 'build install gcc' >"a checkout/.ci/packages"
+fallback_for_new_gcc() { # whether the distribution's gcc supports C23
+    stand_in gcc "$1" && mv bin/gcc packaged-gcc
+    machine_has 'amd64 g++,'
+    PATH=$PWD/bin:$PWD/tools deps build
+    echo "$status $(<requested)"
+}
+expect_same "a gcc that it has just installed gets a fallback, too" '0 gcc-14' "$(fallback_for_new_gcc false)"
+expect_same "unless that supports C23" '0 ' "$(fallback_for_new_gcc true)"
+
+stand_in gcc-16 true
+expect_found "make prefers the machine's own gcc" '&& gcc -std=c23 ' "$(compile_command)"
 finish
