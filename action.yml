@@ -28,7 +28,7 @@ runs:
     - name: Restore harrow from the cache
       id: restore
       if: steps.prepare.outputs.key != ''
-      uses: actions/cache/restore@v5
+      uses: actions/cache/restore@v6
       with:
         key: ${{ steps.prepare.outputs.key }}
         path: ${{ steps.prepare.outputs.folder }}
@@ -47,7 +47,7 @@ runs:
     # actions/cache would save only at the end of a job that passes.
     - name: Save harrow in the cache
       if: steps.prepare.outputs.key != '' && steps.restore.outputs.cache-hit != 'true'
-      uses: actions/cache/save@v5
+      uses: actions/cache/save@v6
       with:
         key: ${{ steps.prepare.outputs.key }}
         path: ${{ steps.prepare.outputs.folder }}
@@ -86,7 +86,7 @@ runs:
         [ ! -s "$copy.list" ] || tar -cf other-files.tar --remove-files --null -T "$copy.list"
     - name: Publish the results
       if: always() && steps.pack.outputs.folder != ''
-      uses: actions/upload-artifact@v6
+      uses: actions/upload-artifact@v7
       with:
         name: ${{ inputs.artifact }}
         path: ${{ steps.pack.outputs.folder }}

@@ -44,7 +44,7 @@ jobs:
     steps:
       - name: Install make, git and ccache
         run: apt-get -qq update && apt-get -qq -y --no-install-recommends install make git ccache ca-certificates
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # tests/project/lint.sh compares with the last release
       - uses: ./.github/actions/languages
@@ -52,7 +52,7 @@ jobs:
           more: ${{ env.TESTS && 'go-nocgo=1.27 rust=1.100 openjdk=25 maven=3.10 nodejs=26' || '' }}
       - name: Restore the caches
         id: caches
-        uses: actions/cache/restore@v5
+        uses: actions/cache/restore@v6
         with:
           path: ${{ env.CACHES }}
           key: check-${{ env.TESTS && 'long' || 'push' }}-${{ github.run_id }}-${{ github.run_attempt }}
@@ -62,14 +62,14 @@ jobs:
       - name: Restore the fuzzers' corpus
         id: corpus
         if: env.TESTS != ''
-        uses: actions/cache/restore@v5
+        uses: actions/cache/restore@v6
         with:
           path: build/fuzz/corpus
           key: corpus-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: corpus-
       - name: Trust the checkout, which belongs to another user
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - name: Allow user namespaces, which Ubuntu 24.04 restricts, for the tests as an ordinary user
+      - name: Allow user namespaces, which Ubuntu restricts, for the tests as an ordinary user
         run: |
           setting=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
           [ ! -e $setting ] || echo 0 >$setting
@@ -79,26 +79,26 @@ jobs:
         run: .ci/run ${{ env.TESTS }}
       - name: Keep the inputs that crashed a fuzzer
         if: failure() || cancelled()
-        uses: actions/upload-artifact@v6
+        uses: actions/upload-artifact@v7
         with:
           name: fuzz-crashes
           path: build/fuzz/found
           if-no-files-found: ignore
       - name: Keep the logs of a failure
         if: failure() || cancelled()
-        uses: actions/upload-artifact@v6
+        uses: actions/upload-artifact@v7
         with:
           name: check-logs
           path: build/check
       - name: Save the fuzzers' corpus
         if: always() && steps.corpus.outcome == 'success'
-        uses: actions/cache/save@v5
+        uses: actions/cache/save@v6
         with:
           path: build/fuzz/corpus
           key: ${{ steps.corpus.outputs.cache-primary-key }}
       - name: Save the caches
         if: always() && steps.caches.outcome == 'success'
-        uses: actions/cache/save@v5
+        uses: actions/cache/save@v6
         with:
           path: ${{ env.CACHES }}
           key: ${{ steps.caches.outputs.cache-primary-key }}
@@ -112,10 +112,10 @@ jobs:
     steps:
       - name: Install ccache
         run: sudo apt-get -qq update && sudo apt-get -qq -y --no-install-recommends install ccache
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - name: Restore the caches
         id: caches
-        uses: actions/cache/restore@v5
+        uses: actions/cache/restore@v6
         with:
           path: ${{ env.CACHES }}
           key: action-${{ github.run_id }}-${{ github.run_attempt }}
@@ -128,7 +128,7 @@ jobs:
         run: grep -q '<testcase' harrow-results/junit.xml
       - name: Save the caches
         if: always() && steps.caches.outcome == 'success'
-        uses: actions/cache/save@v5
+        uses: actions/cache/save@v6
         with:
           path: ${{ env.CACHES }}
           key: ${{ steps.caches.outputs.cache-primary-key }}
@@ -146,15 +146,15 @@ jobs:
     steps:
       - name: Install make
         run: apt-get -qq update && apt-get -qq -y --no-install-recommends install make ca-certificates
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - name: Restore the caches
         id: caches
-        uses: actions/cache/restore@v5
+        uses: actions/cache/restore@v6
         with:
           path: ${{ env.CACHES }}
           key: systems-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: systems-
-      - name: Allow user namespaces, which Ubuntu 24.04 restricts, for the tests as an ordinary user
+      - name: Allow user namespaces, which Ubuntu restricts, for the tests as an ordinary user
         run: |
           setting=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
           [ ! -e $setting ] || echo 0 >$setting
@@ -162,7 +162,7 @@ jobs:
         run: make check-systems
       - name: Save the caches
         if: always() && steps.caches.outcome == 'success'
-        uses: actions/cache/save@v5
+        uses: actions/cache/save@v6
         with:
           path: ${{ env.CACHES }}
           key: ${{ steps.caches.outputs.cache-primary-key }}
@@ -180,13 +180,13 @@ jobs:
     steps:
       - name: Install make, git, jq and ccache
         run: apt-get -qq update && apt-get -qq -y --no-install-recommends install make git jq ccache ca-certificates
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the last release is built from the history
       - uses: ./.github/actions/languages
       - name: Restore the caches
         id: caches
-        uses: actions/cache/restore@v5
+        uses: actions/cache/restore@v6
         with:
           path: ${{ env.CACHES }}
           key: speed-${{ github.run_id }}-${{ github.run_attempt }}
@@ -197,7 +197,7 @@ jobs:
         run: .ci/deps build && make -j"$(nproc)" bench-compare
       - name: Save the caches
         if: always() && steps.caches.outcome == 'success'
-        uses: actions/cache/save@v5
+        uses: actions/cache/save@v6
         with:
           path: ${{ env.CACHES }}
           key: ${{ steps.caches.outputs.cache-primary-key }}

@@ -299,13 +299,13 @@ check_cluster() { # protocol, nodes
     done
 }
 
-# The first major version of each action that runs on Node.js 24.
 check_actions() {
-    expect_none "the GitHub files use no action for an older Node.js" "$(
-        cd "$source_tree"
-        grep -Eho 'uses: actions/[^ ]+' -r action.yml .github docs/guides/ci.md |
-            grep -Ev '/((checkout|cache(/[a-z]+)?)@v([5-9]|[1-9][0-9])|upload-artifact@v([6-9]|[1-9][0-9]))$' || true
-    )"
+    expect_same "the action, the workflow and the guide use the same versions of GitHub's actions" \
+        'cache@v6 checkout@v7 upload-artifact@v7' "$(
+            cd "$source_tree"
+            grep -Eho 'uses: actions/[^ ]+' -r action.yml .github docs/guides/ci.md |
+                sed -E 's,uses: actions/|/restore|/save,,g' | sort -u | xargs
+        )"
 }
 
 check_addresses() {
