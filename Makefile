@@ -57,8 +57,8 @@ check_library_sources := $(filter-out history/rundb/% history/figures/% history/
 # The libraries for client programs, without what their tools leave behind, and the projects that use them.
 client_libraries := $(wildcard $(addprefix targets/clients/,python/pyproject.toml python/harrow_client/*.py \
 	python/harrow_client/py.typed go/go.mod go/*.go java/pom.xml java/src/main/java/harrow/*.java \
-	typescript/package.json typescript/index.*))
-client_projects := $(shell find targets/clients/projects -type f -regex '.*\.\(lua\|py\|go\|mod\|java\|js\|json\)')
+	typescript/package.json typescript/*.js typescript/*.d.ts))
+client_projects := $(shell find targets/clients/projects -type f -regex '.*\.\(lua\|py\|go\|mod\|java\|ts\|json\)')
 # Text files that become part of the program.
 embedded_files := $(sort $(shell find harness reports -name '*.lua' -o -name '*.sh' -o -name '*.css' -o -name '*.js') \
 	$(shell find base nemesis scenarios targets/shipped targets/runtime targets/translation targets/compose \

@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # Runs the formatter, the linter and the type checker of each given language on its library in targets/clients, its
 # project and its test program. Each tool must also refuse a planted mistake. As in lint.sh, only the version that the
-# tree is checked with may judge. With `fix` before the languages, it formats the files and generates index.d.ts.
+# tree is checked with may judge. With `fix` before the languages, it formats the files and generates the .d.ts files.
 # Tier: ci no-coverage python
 # Tier: nightly go java typescript
 # shellcheck disable=SC2317
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 clients=$tree/targets/clients programs=$tree/tests/targets/clients/programs settings=$tree/tests/project/clients
-export NODE_PATH=/usr/share/nodejs GOPROXY=off GOTOOLCHAIN=local
+export GOPROXY=off GOTOOLCHAIN=local
 
 has() { # tool, pattern of its version
     if ! command -v "$1" >/dev/null; then
@@ -57,22 +57,31 @@ lint_java() {
 }
 fix_java() { find "$clients" "$programs" "$tree/docs/examples" -name '*.java' -exec clang-format-22 -i {} +; }
 
-run_eslint() { eslint --no-eslintrc --format=unix --config "$settings/eslintrc.json" "$@"; }
-tsc_options=(--strict --allowJs --checkJs --target es2022 --module es2022 --moduleResolution node "$settings/node.d.ts")
-declare_types() { tsc "${tsc_options[@]}" --declaration --emitDeclarationOnly --outDir "$2" "$1"; } # source, directory
+# Debian's tools are too old for Node.js 26, so npm installs them. The project's package.json pins TypeScript.
+install_typescript() {
+    has node 26 && has npm || return 1
+    cp "$clients"/projects/typescript/*.{ts,json} "$programs"/*.js "$settings/biome.json" .
+    cp -r "$clients/typescript" harrow
+    npm install --loglevel=error --prefer-offline --ignore-scripts --no-audit @biomejs/biome@2.6.13 >/dev/null ||
+        { not_ok "lint: typescript: npm installs the tools" && return 1; }
+    PATH=$PWD/node_modules/.bin:$PATH
+}
+run_biome() { biome check --error-on-warnings --colors=off "$@" 2>&1 | sed '/^Checked [0-9]* files/d'; }
+check_javascript() { tsc --ignoreConfig --strict --checkJs --target esnext --module nodenext --types node "$@"; }
+declare_types() { rm harrow/*.d.ts && check_javascript --declaration --emitDeclarationOnly harrow/*.js; }
 lint_typescript() {
-    cp "$clients"/projects/typescript/*.js "$programs"/*.js . && cp -r "$clients/typescript" harrow
-    ! has eslint 6.4 || judge client.js "ok('single')" run_eslint .
-    has tsc 4.8 || return 0
-    judge client.js 'serve({ read: () => 1 });' tsc "${tsc_options[@]}" --noEmit ./*.js
-    rm harrow/index.d.ts
-    expect_none "lint: typescript: the library's types are right, and index.d.ts has them ('fix' writes it)" \
-        "$(declare_types harrow/index.js harrow 2>&1 && diff {"$clients/typescript",harrow}/index.d.ts 2>&1)"
+    install_typescript || return 0
+    judge client.ts "ok('single')" run_biome
+    judge client.ts 'serve({ read: () => 1 });' tsc
+    judge conformance.js 'serve({ read: () => 1 });' check_javascript --noEmit ./*.js
+    expect_none "lint: typescript: the library's types are right, and its .d.ts files have them ('fix' writes them)" \
+        "$(declare_types 2>&1 && diff -r "$clients/typescript" harrow 2>&1 || echo "status $?")"
 }
 fix_typescript() {
-    (cd "$tree" && run_eslint --fix "$clients" "$programs")
-    rm -f "$clients/typescript/index.d.ts"
-    declare_types "$clients/typescript/index.js" "$clients/typescript"
+    install_typescript || return 0
+    run_biome --write
+    declare_types
+    cp ./*.ts "$clients/projects/typescript" && cp ./*.js "$programs" && cp harrow/* "$clients/typescript"
 }
 
 action=lint

@@ -18,7 +18,7 @@ static const struct project_language languages[] = {
     {"go", "go/", "harrow/", "client/main.go", "go build -o bin/ ./..."},
     {"java", "java/src/main/java/harrow/", "harrow/", "Client.java",
      "javac -cp 'lib/*' -d classes *.java harrow/*.java"},
-    {"typescript", "typescript/", "harrow/", "client.js", NULL},
+    {"typescript", "typescript/", "harrow/", "client.ts", NULL},
 };
 
 const struct project_language *project_language(const char *name, struct error *e) {

@@ -2,12 +2,15 @@
 // A check program passes one function to check().
 //
 // A value is any JSON. An integer arrives as a number, or as a bigint if a number cannot hold it exactly. Any other
-// number arrives as a Decimal.
+// number arrives as a Decimal. parse() and stringify() keep all three exact.
 //
 // This is JavaScript with types in comments, so that Node.js runs it without a compiler. tsc generates index.d.ts.
 import { fstatSync } from "node:fs";
 import { Socket } from "node:net";
 import process from "node:process";
+import { parse, stringify } from "./json.js";
+
+export { Decimal, parse, stringify } from "./json.js";
 
 /**
  * @template [Value=any]
@@ -53,20 +56,6 @@ import process from "node:process";
  * @property {string} [message]
  * @property {number[]} [operations] The indexes of the operations that the report highlights.
  */
-
-/** A number that keeps its digits. String(x) is exact, and Number(x) is the nearest number. */
-export class Decimal {
-  /** @param {string} text A number as JSON writes it, such as "12.50". */
-  constructor(text) {
-    if (!/^-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d+)?$/.test(text)) throw new TypeError(`'${text}' is not a number`);
-    /** @readonly */
-    this.text = text;
-  }
-
-  toString() {
-    return this.text;
-  }
-}
 
 /**
  * The operation took effect.
@@ -119,9 +108,9 @@ export async function serve(handlers) {
     throw new Error("harrow must start this program, from a target file whose `client` returns shared = true");
   }
   const channel = new Socket({ fd: 0, readable: true, writable: true }); // for both requests and answers
-  channel.write(encode({ type: "ready" }) + "\n");
+  channel.write(stringify({ type: "ready" }) + "\n");
   for await (const line of lines(channel)) {
-    answer(handlers, decode(line)).then((text) => channel.write(text + "\n"));
+    answer(handlers, parse(line)).then((text) => channel.write(text + "\n"));
   }
   process.exit(0); // a driver's connections would keep the program alive
 }
@@ -134,16 +123,16 @@ export async function serve(handlers) {
 export async function check(judge) {
   const history = [];
   for await (const line of lines(process.stdin)) {
-    const operation = decode(line);
+    const operation = parse(line);
     for (const name of ["intended", "invoked", "completed"]) {
-      if (operation[name] !== null) operation[name] = Number(operation[name]);
+      if (operation[name] !== null) operation[name] = Number(String(operation[name]));
     }
     history.push(operation);
   }
 
   const write = process.stdout.write.bind(process.stdout);
   process.stdout.write = process.stderr.write.bind(process.stderr);
-  write(encode(await judge(history)) + "\n");
+  write(stringify(await judge(history)) + "\n");
 }
 
 /**
@@ -152,23 +141,26 @@ export async function check(judge) {
  */
 async function answer(handlers, { id, ...request }) {
   if (!Object.hasOwn(handlers, request.f)) {
-    return encode({ id, ...fail(`no function for '${request.f}'`), unsupported: true });
+    return stringify({ id, ...fail(`no function for '${request.f}'`), unsupported: true });
   }
   try {
-    const outcome = await handlers[request.f]({ ...request, timeout: Number(request.timeout) });
+    const outcome = await handlers[request.f]({ ...request, timeout: Number(String(request.timeout)) });
     if (!outcome || !["ok", "fail", "retry", "info"].includes(outcome.type)) {
       throw new TypeError(`the function for '${request.f}' must return ok(), fail(), retry() or unknown()`);
     }
-    return encode({ id, ...outcome });
+    return stringify({ id, ...outcome });
   } catch (error) {
     console.error(error);
-    return encode({ id, ...unknown(error), exception: true });
+    return stringify({ id, ...unknown(error), exception: true });
   }
 }
 
 /** @param {unknown} reason */
 function oneLine(reason) {
-  return String(reason).trim().replace(/\s+/g, " ").replace(/\p{Surrogate}/gu, "?");
+  return String(reason)
+    .trim()
+    .replace(/\s+/g, " ")
+    .replace(/\p{Surrogate}/gu, "?");
 }
 
 /**
@@ -183,44 +175,4 @@ async function* lines(stream) {
     start = parts.pop() || "";
     yield* parts;
   }
-}
-
-/**
- * JSON.parse would round the numbers. This reads only what harrow writes, so it can skip commas and colons.
- * @param {string} line
- * @returns {any}
- */
-function decode(line) {
-  const tokens = line.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{}]|[^\s,:[\]{}]+/g);
-  const next = () => String(tokens.next().value[0]);
-
-  /** @type {(token: string) => unknown} */
-  const read = (token) => {
-    if (token === "[" || token === "{") {
-      const items = [];
-      for (let item = next(); item !== "]" && item !== "}"; item = next()) {
-        items.push(token === "[" ? read(item) : [read(item), read(next())]);
-      }
-      return token === "[" ? items : Object.fromEntries(/** @type {unknown[][]} */ (items));
-    }
-    if (/^-?\d+$/.test(token)) return Number.isSafeInteger(Number(token)) ? Number(token) : BigInt(token);
-    return /^[-\d]/.test(token) ? new Decimal(token) : JSON.parse(token);
-  };
-  return read(next());
-}
-
-/**
- * Unlike JSON.stringify, this refuses what it would change silently, such as NaN or a Map.
- * @param {any} value
- * @returns {string}
- */
-function encode(value) {
-  if (value === null || value === undefined) return "null";
-  if (typeof value === "bigint" || value instanceof Decimal) return String(value);
-  if (typeof value === "string" || typeof value === "boolean" || Number.isFinite(value)) return JSON.stringify(value);
-  if (Array.isArray(value)) return `[${Array.from(value, encode).join(",")}]`;
-  if (typeof value.toJSON === "function") return encode(value.toJSON());
-  if (Object.prototype.toString.call(value) !== "[object Object]") throw new TypeError(`${String(value)} is not JSON`);
-  const entries = Object.entries(value).filter(([, item]) => item !== undefined);
-  return `{${entries.map(([key, item]) => `${JSON.stringify(key)}:${encode(item)}`).join(",")}}`;
 }

@@ -30,13 +30,14 @@ case $language in
 python) cp "$here/programs/conformance.py" . && program=(python3 -B conformance.py) ;;
 go) mkdir conformance && cp "$here/programs/conformance.go" conformance && program=(bin/conformance) ;;
 java) cp "$here/programs/Conformance.java" . && program=(java -cp classes Conformance) ;;
-typescript) cp "$here/programs/conformance.js" . && program=(node conformance.js) ;;
+typescript) cp "$here"/programs/*.js . && program=(node conformance.js) ;;
 esac
 if [ -n "$build" ]; then
     capture bash -c "$build"
     expect_status "$language: the printed command builds it" 0
 fi
 python3 "$here/mock.py" "$language" "${program[@]}" || not_ok "$language: the library conforms"
+[ "$language" != typescript ] || node numbers.js || not_ok "$language: numbers are exact"
 
 can "$language: the project" programs || finish
 cat >kill.lua <<'END'

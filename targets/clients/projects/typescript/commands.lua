@@ -1,3 +1,3 @@
--- `here` is the directory of this file. Node.js can also run a client.ts.
-local function client(here) return { "node", here .. "/client.js" } end
-local function server(here, address) return { "node", here .. "/server.js", address } end
+-- `here` is the directory of this file. Node.js runs TypeScript without checking it. To check: npm install && npx tsc
+local function client(here) return { "node", here .. "/client.ts" } end
+local function server(here, address) return { "node", here .. "/server.ts", address } end
