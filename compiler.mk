@@ -74,5 +74,7 @@ cold_sources := $(filter-out harness/worlds/sim/%, \
 $(call object_of,$(cold_sources)): private object_flags = $(if $(findstring fuzzer,$(SANITIZE)),-O0)
 $(call object_of,$(test_sources)): private object_flags = \
 	$(TEST_OPT) $(if $(findstring fuzzer,$(SANITIZE)),-fno-sanitize=fuzzer-no-link)
+# cmocka 2 deprecates assert_in_range, but Debian 12's cmocka lacks its replacements.
+$(BUILD)/obj/tests/%.o: private PACKAGES_CFLAGS += -DCMOCKA_DISABLE_DEPRECATION_WARNINGS
 
 $(hot_parts) $(hot_object): private object_flags = $(inline_flags) -flto=auto -fvisibility=hidden
