@@ -1,14 +1,10 @@
-/* The scanners of decimal numbers, JSON and EDN.
+/* Reads decimal numbers, JSON and EDN into the values of a history.
  *
  * Both notations have decimal numbers such as 1.0, -2.50 and 1.0E7. Whole numbers become integers in a history.
  * Others become strings in a canonical form, so that equal numbers give equal strings.
  *
  * In JSON, integers, strings, lists and null become values as they are; true and false become strings, and objects
  * become lists of [key value]. Only json_exact_value keeps these as they are.
- *
- * Strings of a history are bytes. What is not UTF-8 is written as lone surrogates, "\udc80" to "\udcff" for the bytes
- * 0x80 to 0xff (as Python's surrogateescape, PEP 383), and read back as those bytes: two different strings never
- * become one on the way through a file.
  *
  * EDN is the notation in which Jepsen and Elle keep histories (github.com/edn-format/edn), with what Clojure's printer
  * adds to it. The scanner is that of JSON (struct json) with another grammar.
@@ -28,6 +24,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/json_scanner.h"
 #include "history/history.h"
 
 struct decimal { /* digits * 10^exponent, without zeros at the end */
@@ -48,50 +45,26 @@ struct bytes decimal_print(const struct decimal *d, char text[static DECIMAL_TEX
  * optional. */
 bool decimal_date(struct bytes text, uint64_t *out_ns);
 
-/* A scanner over one text. Functions that return bool advance `at`, or return false and set `why`. Strings with escapes
- * are decoded into `decoded`, which does not move while one text is scanned. */
-struct json {
-    const uint8_t *at, *end;
-    bool ran_out; /* the failure was that the text ended */
-    struct error why;
-    struct history *h; /* takes the strings and lists of values */
-    struct buffer decoded;
+static_assert(JSON_DEPTH_MAX == VALUE_DEPTH_MAX, "json_skip must accept whatever a history can hold");
+
+struct value_builder {   /* its owner frees `stack` */
+    struct history *h;   /* takes the strings and lists of values */
     struct value *stack; /* elements of lists that are still open */
     size_t stack_count, stack_capacity;
 };
 
-void json_start(struct json *j, struct bytes text);
-void json_free(struct json *j);
-bool json_fail(struct json *j, const char *format, ...) PRINTF_LIKE(2, 3);
-bool json_expected(struct json *j, const char *what); /* fails with a message that `what` was expected */
-
-void json_space(struct json *j);
-bool json_take(struct json *j, char c); /* skips space, then c; does not set `why` if c is missing */
-/* After an element: returns whether another follows. A trailing comma is allowed. */
-static inline bool json_has_next(struct json *j, uint8_t close) {
-    if (!json_take(j, ',')) return false;
-    json_space(j);
-    return j->at == j->end || *j->at != close;
+static inline void json_push(struct value_builder *b, struct value v) {
+    ARRAY_ROOM(b->stack, b->stack_count, b->stack_capacity);
+    b->stack[b->stack_count++] = v;
 }
-static inline void json_push(struct json *j, struct value v) {
-    ARRAY_ROOM(j->stack, j->stack_count, j->stack_capacity);
-    j->stack[j->stack_count++] = v;
-}
-bool json_string_token(struct json *j, struct bytes *out);
-bool json_escape(struct json *j); /* decodes the escape after a backslash into `decoded` */
 bool json_u64(struct json *j, uint64_t *out);
-bool json_value(struct json *j, struct value *out);
+bool json_value(struct json *j, struct value_builder *b, struct value *out);
 /* Like json_value, but whatever that would change becomes a VALUE_JSON. */
-bool json_exact_value(struct json *j, struct value *out);
-bool json_number(struct json *j, struct bytes text, struct value *out); /* false: the text is no number */
-bool json_intern(struct json *j, struct bytes text, struct value *out);
+bool json_exact_value(struct json *j, struct value_builder *b, struct value *out);
+bool json_number(struct history *h, struct bytes text, struct value *out); /* false: the text is no number */
+bool json_intern(struct json *j, struct value_builder *b, struct bytes text, struct value *out);
 /* Makes a list of the elements on the stack from `base` on, and removes them. */
-bool json_pop_list(struct json *j, size_t base, bool sorted, struct value *out);
-bool json_skip(struct json *j, struct bytes *raw); /* any JSON value, also those that no history holds */
-bool json_done(struct json *j);                    /* nothing but space is left */
-
-void json_print_string(struct bytes text, struct buffer *out);
-void json_print_u64(uint64_t number, struct buffer *out);
+bool json_pop_list(struct json *j, struct value_builder *b, size_t base, bool sorted, struct value *out);
 
 /* Records which kind of EDN value each string came from, to detect two kinds with the same text. */
 struct edn_kinds {
@@ -103,7 +76,7 @@ struct edn_kinds {
  * comment; then ran_out is set. */
 bool edn_space(struct json *j);
 bool edn_skip(struct json *j, struct bytes *raw); /* any form, as it stands */
-bool edn_value(struct json *j, struct edn_kinds *kinds, struct value *out);
+bool edn_value(struct json *j, struct value_builder *b, struct edn_kinds *kinds, struct value *out);
 /* A keyword, symbol or string, without its colon or quotes. */
 bool edn_name(struct json *j, struct bytes *out);
 bool edn_u64(struct json *j, uint64_t *out);

@@ -67,7 +67,7 @@ int history_edit(struct history *h, edit_function *edit, void *context, struct e
     h->count = kept;
     forget_unused_functions(h);
     struct events *ev = xcalloc(1, sizeof *ev); /* the new names may show that the values are [key value] */
-    ev->h = ev->json.h = h;
+    ev->h = ev->values.h = h;
     int rc = events_finish(ev, false) ? 0 : error_set(e, "%s", ev->json.why.text);
     events_free(ev);
     free(ev);

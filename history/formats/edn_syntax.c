@@ -11,6 +11,7 @@ static const char *const kind_names[] = {"", "a string", "a keyword", "a symbol 
 /* How a form is walked: into a value, or past it. */
 struct walk {
     struct json *j;
+    struct value_builder *b;
     struct edn_kinds *kinds; /* NULL: past it */
 };
 
@@ -179,16 +180,18 @@ bool edn_u64(struct json *j, uint64_t *out) {
     return negative && *out ? json_fail(j, "a negative number") : true;
 }
 
-static bool claim_kind(struct json *j, struct edn_kinds *kinds, uint32_t id, enum kind kind) {
+static bool claim_kind(struct walk *w, uint32_t id, enum kind kind) {
+    struct json *j = w->j;
+    struct edn_kinds *kinds = w->kinds;
     if (id >= kinds->capacity) {
-        uint32_t capacity = j->h->strings.capacity > KINDS_FIRST ? j->h->strings.capacity : KINDS_FIRST;
+        uint32_t capacity = w->b->h->strings.capacity > KINDS_FIRST ? w->b->h->strings.capacity : KINDS_FIRST;
         kinds->of = xrealloc(kinds->of, capacity);
         memset(kinds->of + kinds->capacity, KIND_NONE, capacity - kinds->capacity);
         kinds->capacity = capacity;
     }
     if (kinds->of[id] == KIND_NONE) kinds->of[id] = (uint8_t)kind;
     if (kinds->of[id] == kind) return true;
-    struct bytes text = history_text_bytes(j->h, id);
+    struct bytes text = history_text_bytes(w->b->h, id);
     return json_fail(j, "%.*s is %s here, but was %s earlier; harrow cannot distinguish them, so rename one of them",
                      (int)(text.size < 100 ? text.size : 100), (const char *)text.data, kind_names[kind],
                      kind_names[kinds->of[id]]);
@@ -196,13 +199,13 @@ static bool claim_kind(struct json *j, struct edn_kinds *kinds, uint32_t id, enu
 
 static bool text_value(struct walk *w, struct bytes text, enum kind kind, struct value *out) {
     if (!w->kinds) return true;
-    return json_intern(w->j, text, out) && (kind == KIND_NONE || claim_kind(w->j, w->kinds, out->string, kind));
+    return json_intern(w->j, w->b, text, out) && (kind == KIND_NONE || claim_kind(w, out->string, kind));
 }
 
 /* 1.0 is 1, as for most databases; 1/2 and 0x1F stay as they are. */
 static bool other_number(struct walk *w, struct bytes text, struct value *out) {
-    if (!json_number(w->j, text, out)) return text_value(w, text, KIND_OTHER, out);
-    return out->kind == VALUE_INT || claim_kind(w->j, w->kinds, out->string, KIND_OTHER);
+    if (!json_number(w->b->h, text, out)) return text_value(w, text, KIND_OTHER, out);
+    return out->kind == VALUE_INT || claim_kind(w, out->string, KIND_OTHER);
 }
 
 /* A keyword, number or symbol. */
@@ -235,7 +238,7 @@ static bool atom(struct walk *w, bool name, struct value *out) {
 /* Behind the opening bracket. A map's elements are its keys and values in turn. */
 static bool elements(struct walk *w, uint32_t depth, uint8_t close, bool map, bool sorted, struct value *out) {
     struct json *j = w->j;
-    size_t bottom = j->stack_count;
+    size_t bottom = w->kinds ? w->b->stack_count : 0;
     if (depth + map >= VALUE_DEPTH_MAX) return json_fail(j, "nested more than %u levels deep", VALUE_DEPTH_MAX);
     for (uint64_t count = 0;; count++) {
         struct value element = VALUE_OF_NIL;
@@ -248,12 +251,12 @@ static bool elements(struct walk *w, uint32_t depth, uint8_t close, bool map, bo
         bool name = count == 0 && depth > 0 && !map && !sorted;
         if (!form(w, depth + 1 + map, name, &element)) return false;
         if (!w->kinds) continue;
-        json_push(j, element);
-        if (map && count % 2 && !json_pop_list(j, j->stack_count - 2, false, &element)) return false;
-        if (map && count % 2) json_push(j, element);
+        json_push(w->b, element);
+        if (map && count % 2 && !json_pop_list(j, w->b, w->b->stack_count - 2, false, &element)) return false;
+        if (map && count % 2) json_push(w->b, element);
     }
     j->at++;
-    return w->kinds ? json_pop_list(j, bottom, map || sorted, out) : true;
+    return w->kinds ? json_pop_list(j, w->b, bottom, map || sorted, out) : true;
 }
 
 /* Behind a '#': sets, tags, regular expressions, ##Inf. */
@@ -295,9 +298,9 @@ static bool form(struct walk *w, uint32_t depth, bool names, struct value *out) 
     }
 }
 
-bool edn_value(struct json *j, struct edn_kinds *kinds, struct value *out) {
-    struct walk into = {.j = j, .kinds = kinds};
-    j->stack_count = 0;
+bool edn_value(struct json *j, struct value_builder *b, struct edn_kinds *kinds, struct value *out) {
+    struct walk into = {.j = j, .b = b, .kinds = kinds};
+    b->stack_count = 0;
     return form(&into, 0, false, out);
 }
 

@@ -253,7 +253,8 @@ static const char *add_watch(struct report *r, struct value watch) {
 typedef const char *converter(struct report *r, struct value object); /* returns what is wrong, or NULL */
 
 static int read_objects(struct report *r, struct bytes all, const char *path, converter *convert, struct error *e) {
-    struct json j = {.h = r->in};
+    struct json j = {0};
+    struct value_builder values = {.h = r->in};
     const char *wrong = NULL;
     const uint8_t *place = all.data;
     json_start(&j, all);
@@ -261,7 +262,7 @@ static int read_objects(struct report *r, struct bytes all, const char *path, co
         struct value object;
         history_clear(r->in);
         place = j.at;
-        if (json_value(&j, &object)) {
+        if (json_value(&j, &values, &object)) {
             wrong = convert(r, object);
         } else {
             wrong = j.why.text;
@@ -270,6 +271,7 @@ static int read_objects(struct report *r, struct bytes all, const char *path, co
     }
     if (wrong) error_set(e, "%s:%" PRIu64 ": %.300s", path, 1 + text_newlines(all.data, place), wrong);
     json_free(&j);
+    free(values.stack);
     return wrong ? -1 : 0;
 }
 

@@ -13,7 +13,7 @@ const char *const events_type_names[4] = {"invoke", "ok", "fail", "info"};
 
 void events_start(struct events *ev, struct history *h, const struct import_options *o, enum events_clock clock) {
     memset(ev, 0, sizeof *ev);
-    ev->json.h = ev->h = h;
+    ev->values.h = ev->h = h;
     ev->record = NO_STRING;
     history_clear(h);
 
@@ -28,6 +28,7 @@ void events_start(struct events *ev, struct history *h, const struct import_opti
 void events_free(struct events *ev) {
     rewriter_free(ev->rewriter);
     json_free(&ev->json);
+    free(ev->values.stack);
     free(ev->dense);
     free(ev->rest);
     map64_free(&ev->rest_of);

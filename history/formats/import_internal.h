@@ -105,6 +105,7 @@ struct memo_slot {
 struct events {
     struct edn_kinds *kinds; /* of a file in EDN (syntax_internal.h); NULL: it is in JSON */
     struct json json;        /* the scanner; json.why holds the error */
+    struct value_builder values;
     struct history *h;
     uint64_t line;             /* the current event's line: for messages, and as its time if the file has none */
     uint32_t record;           /* the current event's text, as in struct op_origin */

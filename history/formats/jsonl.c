@@ -80,10 +80,11 @@ static bool read_time(struct events *ev, uint64_t *out) {
 }
 
 /* Keeps the text too, because a later field may ask for the exact value. */
-static bool read_value(struct json *j, struct line *l) {
+static bool read_value(struct events *ev, struct line *l) {
+    struct json *j = &ev->json;
     json_space(j);
     const uint8_t *start = j->at;
-    bool read = json_value(j, &l->event.value);
+    bool read = json_value(j, &ev->values, &l->event.value);
     l->raw[FIELD_VALUE] = bytes_of(start, (size_t)(j->at - start));
     return read;
 }
@@ -99,7 +100,7 @@ static bool read_field(struct events *ev, struct line *l, enum field field) {
     case FIELD_TYPE: return read_type(ev, l);
     case FIELD_F: return read_function(j, l);
     case FIELD_KEY: return read_key(j, l);
-    case FIELD_VALUE: return read_value(j, l);
+    case FIELD_VALUE: return read_value(ev, l);
     case FIELD_TIME: return read_time(ev, &l->event.time_ns);
     default: return json_skip(j, &l->raw[field]);
     }

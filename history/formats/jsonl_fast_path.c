@@ -124,7 +124,7 @@ static const uint8_t *list(struct events *ev, const uint8_t *at, struct value *o
     ev->json.at = at - 1;
     ev->json.end = newline;
     ev->json.decoded.size = 0;
-    return json_value(&ev->json, out) ? ev->json.at : NULL;
+    return json_value(&ev->json, &ev->values, out) ? ev->json.at : NULL;
 }
 
 static inline const uint8_t *name(const uint8_t *at, struct bytes *out) {

@@ -150,9 +150,10 @@ static bool is_true(const struct line *l, enum field field) {
 /* Reads a value of a line with the mark exact_json (export.c). The scanner is at the field. */
 static bool read_exact_value(struct events *ev, struct bytes text, struct value *out) {
     if (ev->kinds && !edn_name(&ev->json, &text)) return false;
-    struct json inner = {.h = ev->h};
+    struct json inner = {0};
     json_start(&inner, text);
-    bool read = (json_exact_value(&inner, out) && json_done(&inner)) || json_fail(&ev->json, "%s", inner.why.text);
+    bool read =
+        (json_exact_value(&inner, &ev->values, out) && json_done(&inner)) || json_fail(&ev->json, "%s", inner.why.text);
     json_free(&inner);
     return read;
 }
@@ -162,7 +163,8 @@ bool line_value(struct events *ev, const struct line *l, uint32_t field, struct 
     if (!line_at(ev, l, field)) return true;
     if (field != FIELD_KEY && is_true(l, FIELD_EXACT_JSON))
         return read_exact_value(ev, l->raw[field], out) || fail_field(ev, field);
-    return (ev->kinds ? edn_value(&ev->json, ev->kinds, out) : json_value(&ev->json, out)) || fail_field(ev, field);
+    return (ev->kinds ? edn_value(&ev->json, &ev->values, ev->kinds, out) : json_value(&ev->json, &ev->values, out)) ||
+           fail_field(ev, field);
 }
 
 bool line_text(struct events *ev, const struct line *l, uint32_t field, uint32_t *out) {

@@ -15,7 +15,8 @@ static void skip_blanks(struct json *j) {
 
 /* Points the scanner at what the line of a log says behind "jepsen.util - " or "jepsen.print: "; false if that is no
  * event. */
-static bool find_logged(struct json *j, struct bytes line) {
+static bool find_logged(struct events *ev, struct bytes line) {
+    struct json *j = &ev->json;
     static const char *const loggers[] = {"jepsen.util", "jepsen.print"};
     const uint8_t *first = NULL;
     json_start(j, line);
@@ -31,7 +32,7 @@ static bool find_logged(struct json *j, struct bytes line) {
     skip_blanks(j);
     const uint8_t *close = j->at < j->end && *j->at == '[' ? memchr(j->at, ']', (size_t)(j->end - j->at)) : NULL;
     if (close && text_is_event(bytes_of(close + 1, (size_t)(j->end - close) - 1))) {
-        history_caveat(j->h, "the text in brackets before each client was ignored");
+        history_caveat(ev->h, "the text in brackets before each client was ignored");
         j->at = close + 1;
         return true;
     }
@@ -52,8 +53,9 @@ enum lines { LINES_UNDECIDED, LINES_LOG, LINES_EVENTS, LINES_IN_ERROR };
 
 /* Points the scanner at the event, if the line has one. In a history.txt, every line is an event, or continues the
  * error of the last one. If the first line is no event but names Jepsen, the file is a log. */
-static bool find_line(struct json *j, struct bytes line, enum lines *lines) {
-    if (*lines == LINES_LOG) return find_logged(j, line);
+static bool find_line(struct events *ev, struct bytes line, enum lines *lines) {
+    struct json *j = &ev->json;
+    if (*lines == LINES_LOG) return find_logged(ev, line);
     json_start(j, line);
     skip_blanks(j);
     if (j->at == j->end || *j->at == '#' || text_begins_comment(j->at, j->end)) return false;
@@ -66,7 +68,7 @@ static bool find_line(struct json *j, struct bytes line, enum lines *lines) {
     }
     if (*lines != LINES_UNDECIDED || !memmem(line.data, line.size, "jepsen", 6)) return *lines != LINES_IN_ERROR;
     *lines = LINES_LOG;
-    return find_logged(j, line);
+    return find_logged(ev, line);
 }
 
 /* 3 :invoke :write 4; behind the value there may be an error: in a text as it was printed, in a log as a form, and
@@ -144,10 +146,10 @@ int edn_read_lines(struct edn_importer *in, struct text *t, struct import_result
         if (!ended && in->events.line == 1 && memchr(line.data, '\r', line.size))
             return error_set(e, "%s: lines must end with newlines, not only with carriage returns", t->name);
         if (!ended && lines == LINES_IN_ERROR && isdigit(line.data[0])) lines = LINES_EVENTS; /* a cut event */
-        if (!find_line(j, line, &lines)) {
+        if (!find_line(&in->events, line, &lines)) {
             if (lines == LINES_LOG && !skipped && memmem(line.data, line.size, "\t:invoke\t", 9))
                 skipped = in->events.line;
-            if (lines == LINES_LOG && j->h->count && !next_run && begins_test(line)) next_run = in->events.line;
+            if (lines == LINES_LOG && in->events.h->count && !next_run && begins_test(line)) next_run = in->events.line;
             continue;
         }
         if (next_run)
@@ -156,11 +158,11 @@ int edn_read_lines(struct edn_importer *in, struct text *t, struct import_result
         bool taken = take_line(in, is_text);
         if (!ended && !(taken && ends_with_whole_value(in))) { /* ":write 1" may be the beginning of ":write 12" */
             result->cut_short = true;
-            history_caveat(j->h,
+            history_caveat(in->events.h,
                            "the last line is incomplete and was ignored; if it is complete, end it with a newline");
             break;
         }
-        if (!ended) history_caveat(j->h, "the last line has no newline, but was taken to be complete");
+        if (!ended) history_caveat(in->events.h, "the last line has no newline, but was taken to be complete");
         bool has_error = taken && (j->at < j->end || j->end[-1] == '\t'); /* Jepsen prints it with its newlines */
         if (lines != LINES_LOG) lines = has_error ? LINES_IN_ERROR : LINES_EVENTS;
         if (taken && understand_line(in, is_text)) continue;
@@ -168,8 +170,9 @@ int edn_read_lines(struct edn_importer *in, struct text *t, struct import_result
         return error_set(e, "%s:%llu: %s", t->name, (unsigned long long)in->events.line,
                          resembles_event ? j->why.text : "this line is not an event such as 0 :invoke :write 1");
     }
-    if (skipped) history_caveat(j->h, "operations in an unknown layout were skipped, first in line %llu", skipped);
-    text_note_ignored(t, false, j->h);
+    if (skipped)
+        history_caveat(in->events.h, "operations in an unknown layout were skipped, first in line %llu", skipped);
+    text_note_ignored(t, false, in->events.h);
     result->lines = in->events.line;
     return rc < 0 ? -1 : 0;
 }

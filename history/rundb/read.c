@@ -212,6 +212,7 @@ struct loader {
     const char *run;
     struct history *h;
     struct json json;
+    struct value_builder values;
     struct error *e;
 };
 
@@ -224,7 +225,7 @@ static bool load_value(struct loader *l, sqlite3_stmt *row, int column, uint16_t
     *out = VALUE_OF_NIL;
     if (column_is_null(row, column)) return true;
     json_start(&l->json, column_bytes(row, column));
-    return (f < OP_CUSTOM ? json_value : json_exact_value)(&l->json, out) && json_done(&l->json);
+    return (f < OP_CUSTOM ? json_value : json_exact_value)(&l->json, &l->values, out) && json_done(&l->json);
 }
 
 /* Loads an operation's result, which may take its first elements from the list that an earlier operation returned.
@@ -238,7 +239,7 @@ static bool load_result(struct loader *l, sqlite3_stmt *row, int column, uint16_
     if (sscanf((const char *)text.data, RUNDB_LIST_SCAN_FORMAT, &of, &first, &prefix_size) != 2 || prefix_size == 0)
         return f >= OP_CUSTOM && load_value(l, row, column, f, out);
     json_start(&l->json, bytes_of(text.data + prefix_size, text.size - (size_t)prefix_size));
-    if (!json_value(&l->json, out) || out->kind != VALUE_LIST) return false;
+    if (!json_value(&l->json, &l->values, out) || out->kind != VALUE_LIST) return false;
     if (!json_take(&l->json, '}') || !json_done(&l->json)) return false;
     if (of >= h->count || h->result[of].kind != VALUE_LIST || first > h->result[of].size) return false;
     if (h->pool_count > UINT32_MAX / 4) return false; /* a short row could otherwise exhaust memory */
@@ -420,7 +421,7 @@ static int check_row_counts(void *ctx, sqlite3_stmt *row) {
 }
 
 int rundb_load(struct rundb *s, const char *run, struct history *out, struct error *e) {
-    struct loader l = {.s = s, .run = run, .h = out, .json = {.h = out}, .e = e};
+    struct loader l = {.s = s, .run = run, .h = out, .values = {.h = out}, .e = e};
     int64_t id;
     history_clear(out);
     /* A transaction gives a consistent snapshot while another process writes the run. */
@@ -457,5 +458,6 @@ int rundb_load(struct rundb *s, const char *run, struct history *out, struct err
             rc = for_each_row(s, tables[i].sql, id, tables[i].load, &l, e);
     sqlite3_exec(s->db, "COMMIT", NULL, NULL, NULL);
     json_free(&l.json);
+    free(l.values.stack);
     return rc;
 }
