@@ -8,35 +8,31 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/base.h"
+#include "base/json_scanner.h"
 
 #define BIG_PREFIX "\"\\u0000number "
+#define FRACTION_BYTES 32
 
-/* Returns the size of the JSON number or string at `at`; otherwise 1. */
-static size_t json_token_size(const char *at) {
-    size_t size = 1;
-    if (*at >= '0' && *at <= '9') return strspn(at, "0123456789.eE+-");
-    if (*at != '"') return 1;
-    while (at[size] && at[size] != '"') size += at[size] == '\\' && at[size + 1] ? 2 : 1;
-    return size + (at[size] == '"');
+/* Returns the token, or a shorter text of the same fraction in `shorter`. A NUL follows the whole text. */
+static struct bytes shortened(struct json_token t, char shorter[static FRACTION_BYTES]) {
+    if (t.kind != JSON_TOKEN_NUMBER || !memchr(t.text.data, '.', t.text.size)) return t.text;
+    double value = strtod((const char *)t.text.data, NULL);
+    for (int digits = DBL_DIG; digits < DBL_DECIMAL_DIG; digits++) {
+        size_t size = (size_t)snprintf(shorter, FRACTION_BYTES, "%.*g", digits, value);
+        if (size < t.text.size && strpbrk(shorter, ".e") && strtod(shorter, NULL) == value) return bytes_str(shorter);
+    }
+    return t.text;
 }
 
 char *shorten_json_numbers(char *json) {
-    char *to = json, shorter[32];
-    for (const char *at = json; at && *at;) {
-        size_t size = json_token_size(at), kept = size;
-        const char *token = at;
-        bool has_fraction = *at != '"' && memchr(at, '.', size);
-        for (int digits = 15; has_fraction && digits < 17 && token == at; digits++) {
-            size_t length = (size_t)snprintf(shorter, sizeof shorter, "%.*g", digits, strtod(at, NULL));
-            if (length >= size || !strpbrk(shorter, ".e") || strtod(shorter, NULL) != strtod(at, NULL)) continue;
-            token = shorter;
-            kept = length;
-        }
-        to = (char *)memmove(to, token, kept) + kept;
-        at += size;
+    if (!json) return NULL;
+    char *to = json, shorter[FRACTION_BYTES];
+    struct json_token t;
+    for (struct bytes rest = bytes_str(json); json_next_token(&rest, &t);) {
+        struct bytes kept = shortened(t, shorter);
+        to = (char *)memmove(to, kept.data, kept.size) + kept.size;
     }
-    if (to) *to = 0;
+    *to = 0;
     return json;
 }
 
@@ -58,29 +54,30 @@ static bool is_shortest(const char *number, double value) {
     return printed[0] == digits[0] && memcmp(printed + 2, digits + 1, (size_t)count - 1) == 0;
 }
 
-/* Returns the size of the number at `at` if jansson would refuse or round it; otherwise 0. */
-static size_t big_number_size(const char *at) {
+/* Returns whether the token is a number that jansson would refuse or round. A NUL follows the whole text. */
+static bool is_big_number(struct json_token t) {
+    if (t.kind != JSON_TOKEN_NUMBER) return false;
+    const char *number = (const char *)t.text.data;
     char *end;
-    if (!isdigit((uint8_t)at[*at == '-'])) return 0;
     errno = 0;
-    (void)strtoll(at, &end, 10);
-    bool exact = true;
-    if (*end == '.' || *end == 'e' || *end == 'E') {
-        errno = 0;
-        exact = is_shortest(at, strtod(at, &end));
-    }
-    return exact && errno != ERANGE ? 0 : (size_t)(end - at);
+    (void)strtoll(number, &end, 10);
+    if (end == number + t.text.size) return errno == ERANGE;
+    errno = 0;
+    double value = strtod(number, NULL);
+    return errno == ERANGE || !is_shortest(number, value);
 }
 
 static char *put_big_numbers_in_quotes(const char *json, const char *opening) {
     struct buffer out = {0};
-    const char *rest = json;
-    for (size_t big; *json; json += big ? big : json_token_size(json)) {
-        if (!(big = big_number_size(json))) continue;
-        buffer_printf(&out, "%.*s%s%.*s\"", (int)(json - rest), rest, opening, (int)big, json);
-        rest = json + big;
+    struct json_token t;
+    const char *copied = json;
+    for (struct bytes rest = bytes_str(json); json_next_token(&rest, &t);) {
+        if (!is_big_number(t)) continue;
+        const char *number = (const char *)t.text.data;
+        buffer_printf(&out, "%.*s%s%.*s\"", (int)(number - copied), copied, opening, (int)t.text.size, number);
+        copied = number + t.text.size;
     }
-    if (out.size) buffer_append(&out, rest, strlen(rest) + 1);
+    if (out.size) buffer_append(&out, copied, strlen(copied) + 1);
     return (char *)out.data;
 }
 
@@ -92,15 +89,21 @@ char *big_numbers_as_strings(const char *json) {
     return put_big_numbers_in_quotes(json, "\"");
 }
 
+/* Returns the number in a string that quote_big_numbers has made, or else the token. */
+static struct bytes unquoted(struct json_token t) {
+    size_t prefix = strlen(BIG_PREFIX);
+    if (t.text.size <= prefix || memcmp(t.text.data, BIG_PREFIX, prefix) != 0) return t.text;
+    struct bytes rest = bytes_of(t.text.data + prefix, t.text.size - prefix);
+    struct json_token number;
+    return json_next_token(&rest, &number) && rest.size == 1 && is_big_number(number) ? number.text : t.text;
+}
+
 char *unquote_big_numbers(char *json) {
     char *to = json;
-    size_t prefix = strlen(BIG_PREFIX);
-    for (const char *at = json; *at;) {
-        size_t size = json_token_size(at);
-        size_t big = strncmp(at, BIG_PREFIX, prefix) == 0 ? big_number_size(at + prefix) : 0;
-        bool quoted = big && size == prefix + big + 1;
-        to = (char *)memmove(to, quoted ? at + prefix : at, quoted ? big : size) + (quoted ? big : size);
-        at += size;
+    struct json_token t;
+    for (struct bytes rest = bytes_str(json); json_next_token(&rest, &t);) {
+        struct bytes kept = unquoted(t);
+        to = (char *)memmove(to, kept.data, kept.size) + kept.size;
     }
     *to = 0;
     return json;

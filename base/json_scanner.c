@@ -212,6 +212,53 @@ bool json_skip(struct json *j, struct bytes *raw) {
     return true;
 }
 
+bool json_next_token(struct bytes *rest, struct json_token *out) {
+    if (!rest->size) return false;
+    struct json j; /* it is large, and these steps read only the position */
+    const uint8_t *start = j.at = rest->data, *end = start + 1;
+    j.end = start + rest->size;
+    out->kind = JSON_TOKEN_OTHER;
+
+    if (*start == '"') {
+        while (end < j.end && *end != '"') end += *end == '\\' && end + 1 < j.end ? 2 : 1;
+        j.at = end += end < j.end;
+        out->kind = json_take(&j, ':') ? JSON_TOKEN_NAME : JSON_TOKEN_STRING;
+    } else if (*start == '-' || digit_at(&j)) {
+        if (skip_number(&j)) out->kind = JSON_TOKEN_NUMBER;
+        end = j.at;
+    }
+    out->text = bytes_of(start, (size_t)(end - start));
+    *rest = bytes_of(end, (size_t)(j.end - end));
+    return true;
+}
+
+static int depth_change(struct json_token t) {
+    return (*t.text.data == '{' || *t.text.data == '[') - (*t.text.data == '}' || *t.text.data == ']');
+}
+
+/* Takes the text after the name of a field. Returns its value, without the white space around it. */
+static struct bytes value_after_name(struct bytes rest) {
+    struct bytes value = {0};
+    struct json_token t;
+    for (int64_t depth = 0; json_next_token(&rest, &t);) {
+        uint8_t first = *t.text.data;
+        if ((depth += depth_change(t)) < 0 || (depth == 0 && first == ',')) break;
+        if (first <= ' ' || first == ':') continue;
+        if (!value.data) value.data = t.text.data;
+        value.size = (size_t)(rest.data - value.data);
+    }
+    return value;
+}
+
+struct bytes json_field_text(struct bytes object, const char *name) {
+    struct json_token t;
+    for (int64_t depth = 0; json_next_token(&object, &t); depth += depth_change(t))
+        if (depth == 1 && t.kind == JSON_TOKEN_NAME &&
+            bytes_equal(bytes_of(t.text.data + 1, t.text.size - 2), bytes_str(name)))
+            return value_after_name(object);
+    return (struct bytes){0};
+}
+
 void json_print_u64(uint64_t number, struct buffer *out) {
     char text[20], *at = text + sizeof text;
     do *--at = (char)('0' + number % 10);

@@ -31,6 +31,22 @@ bool json_word(struct json *j, const char *text);  /* null, true or false */
 bool json_skip(struct json *j, struct bytes *raw); /* any value */
 bool json_done(struct json *j);                    /* nothing but space is left */
 
+/* The next two are for text that may be invalid, and that something else parses or has parsed. They never fail. */
+enum json_token_kind {
+    JSON_TOKEN_NAME,   /* a string before a colon; with its quotes */
+    JSON_TOKEN_STRING, /* any other string, with its quotes; without a closing quote, it ends with the text */
+    JSON_TOKEN_NUMBER, /* with its sign */
+    JSON_TOKEN_OTHER,  /* a malformed number, or any other single byte, also of a word or of white space */
+};
+struct json_token {
+    enum json_token_kind kind;
+    struct bytes text;
+};
+/* Removes the first token from `rest`. Returns false if nothing is left. */
+bool json_next_token(struct bytes *rest, struct json_token *out);
+/* Returns the text of the value of a field of the outermost object, or no bytes. The name must need no escapes. */
+struct bytes json_field_text(struct bytes object, const char *name);
+
 void json_print_string(struct bytes text, struct buffer *out);
 void json_print_u64(uint64_t number, struct buffer *out);
 

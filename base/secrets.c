@@ -14,6 +14,7 @@
 #include <sys/param.h>
 
 #include "base/escapes.h"
+#include "base/json_scanner.h"
 
 #define SECRET_BYTES_MIN 4u  /* masking a value such as "1" or "on" would make logs unreadable */
 #define WORD_BYTES_MAX 7u    /* so would masking a value such as "user" or "5432" inside other words and numbers */
@@ -353,9 +354,11 @@ struct bytes secrets_hidden_in_json(struct bytes json, struct buffer *copy) {
     bool has_masked = false;
     copy->size = 0;
     buffer_append(copy, json.data, json.size);
-    for (size_t at = 0, end; (at = find_any(json, at, "\"") + 1) < json.size; at = end + 1) {
-        for (end = at; end < json.size && json.data[end] != '"';) end += json.data[end] == '\\' ? 2 : 1;
-        has_masked |= mask_json_string(bytes_of(json.data + at, MIN(end, json.size) - at), copy->data + at);
+    struct json_token t;
+    for (struct bytes rest = json; json_next_token(&rest, &t);) {
+        if (*t.text.data != '"' || t.text.size <= 2) continue;
+        struct bytes inside = bytes_of(t.text.data + 1, t.text.size - 2);
+        has_masked |= mask_json_string(inside, copy->data + (inside.data - json.data));
     }
     return has_masked ? bytes_of(copy->data, copy->size) : json;
 }

@@ -143,22 +143,12 @@ bool json_value(struct json *j, struct value_builder *b, struct value *out) {
     return value_in(j, b, 0, out);
 }
 
-/* Returns the size of the token at the start of valid JSON. Sets *needs_text if json_value would change the token. */
-static size_t token_size(struct bytes text, bool *needs_text) {
-    size_t size = 1;
-    uint8_t first = *text.data;
-    if (first == '"') {
-        while (text.data[size] != '"') size += text.data[size] == '\\' ? 2 : 1;
-        return size + 1;
-    }
-    *needs_text |= first == '{' || first == 't' || first == 'f';
-    if (first != '-' && (first < '0' || first > '9')) return 1;
-
+/* Whether json_value would change the token. */
+static bool is_changed(struct json_token t) {
     struct decimal d;
     int64_t integer;
-    while (size < text.size && text.data[size] && strchr("0123456789.eE+-", text.data[size])) size++;
-    *needs_text |= !decimal_of(bytes_of(text.data, size), &d) || !decimal_integer(&d, &integer);
-    return size;
+    if (t.kind == JSON_TOKEN_NUMBER) return !decimal_of(t.text, &d) || !decimal_integer(&d, &integer);
+    return *t.text.data == '{' || *t.text.data == 't' || *t.text.data == 'f';
 }
 
 bool json_exact_value(struct json *j, struct value_builder *b, struct value *out) {
@@ -166,9 +156,10 @@ bool json_exact_value(struct json *j, struct value_builder *b, struct value *out
     struct buffer compact = {0};
     bool needs_text = false;
     if (!json_skip(j, &raw)) return false;
-    for (size_t at = 0, size; at < raw.size; at += size) {
-        size = token_size(bytes_of(raw.data + at, raw.size - at), &needs_text);
-        if (raw.data[at] > ' ') buffer_append(&compact, raw.data + at, size);
+    struct json_token t;
+    for (struct bytes rest = raw; json_next_token(&rest, &t);) {
+        needs_text |= is_changed(t);
+        if (*t.text.data > ' ') buffer_append(&compact, t.text.data, t.text.size);
     }
     if (needs_text) *out = history_json(b->h, bytes_of(compact.data, compact.size));
     buffer_free(&compact);

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/json_scanner.h"
 #include "base/secrets.h"
 #include "base/text.h"
 #include "nemesis/process/process.h"
@@ -176,14 +177,18 @@ static void add_failure(struct cluster *c, struct node_failure f, const char *te
     w->activity.failures[at] = f;
 }
 
-/* Python writes NaN and Infinity, which are not JSON. They can occur only in the details, which it writes last. */
+/* Python writes NaN and Infinity, which are not JSON. They can occur only in the details. It writes these last, so its
+ * assertion is complete even if the line breaks off in them. */
 static json_t *parse_without_details(struct bytes line) {
-    static const char details[] = ", \"details\": ";
-    const uint8_t *end = memmem(line.data, line.size, details, strlen(details));
-    char *text = xformat("%.*s}}", end ? (int)(end - line.data) : 0, line.data);
-    json_t *json = json_loads(text, DECODE_FLAGS, NULL);
+    struct bytes details = json_field_text(json_field_text(line, KEY), "details");
+    if (!details.size) return NULL;
+    int before = (int)(details.data - line.data), after = (int)(line.size - details.size) - before;
+    char *text = xformat("%.*snull%.*s}}", before, line.data, after, details.data + details.size);
+    json_t *json = json_loads(text, DECODE_FLAGS | JSON_DISABLE_EOF_CHECK, NULL);
     free(text);
-    return json;
+    if (json_object_get(json_object_get(json, KEY), "condition")) return json;
+    json_decref(json);
+    return NULL;
 }
 
 static struct node_failure failure_in(const struct followed_file *file, enum failure_kind kind) {

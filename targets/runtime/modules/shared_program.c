@@ -16,6 +16,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/json_scanner.h"
 #include "base/secrets.h"
 #include "targets/runtime/tool.h"
 
@@ -84,27 +85,6 @@ static void wake(struct waiter *w, unsigned outcome, struct bytes text) {
     eventfd_write(w->fd, 1);
 }
 
-/* Returns the text from the value of a field of the outermost object on, or "". The line ends with a newline. Only the
- * call that gets the line decodes it, and finds any errors. */
-static const char *find_field(struct bytes line, const char *quoted_name) {
-    const char *at = (const char *)line.data;
-    for (int depth = 0; *at != '\n'; at++) {
-        depth += (*at == '{' || *at == '[') - (*at == '}' || *at == ']');
-        if (*at != '"') continue;
-        const char *start = at++;
-        while (*at != '"' && *at != '\n') at += *at == '\\' && at[1] != '\n' ? 2 : 1;
-        if (*at == '\n') break;
-        size_t size = (size_t)(at + 1 - start);
-        if (depth != 1 || size != strlen(quoted_name) || memcmp(start, quoted_name, size) != 0) continue;
-        const char *next = at + 1;
-        while (*next == ' ' || *next == '\t') next++;
-        if (*next != ':') continue;
-        for (next++; *next == ' ' || *next == '\t';) next++;
-        return next;
-    }
-    return "";
-}
-
 static void report_if_overdue(struct shared_program *p, struct unanswered *u, uint64_t grace_ns) {
     if (!u->client || now_of(p) < u->deadline_ns + grace_ns) return;
     client_event_add(p->pool, (struct client_event){u->sent_ns, u->deadline_ns, u->client, true});
@@ -128,11 +108,12 @@ static void on_line(struct shared_program *p, struct bytes line) {
         copy_text(&p->greeting, line);
         p->give_up_ns = UINT64_MAX;
     } else {
-        for (const char *at = find_field(line, "\"id\""); *at >= '0' && *at <= '9'; at++)
-            id = 10 * id + (uint64_t)(*at - '0');
+        /* Only the call that gets the line decodes it, and finds any errors. */
+        struct bytes digits = json_field_text(line, "id");
+        for (size_t i = 0; i < digits.size && digits.data[i] >= '0' && digits.data[i] <= '9'; i++)
+            id = 10 * id + (uint64_t)(digits.data[i] - '0');
         if (!mark_answered(p, id) && !p->stray.size) copy_text(&p->stray, line);
-        const char *type = find_field(line, "\"type\"");
-        p->after_unknown = type[0] == '"' && type[1] == 'i';
+        p->after_unknown = bytes_equal(json_field_text(line, "type"), bytes_str("\"info\""));
         p->last_words.size = 0;
     }
     for (struct waiter *w = p->waiters; w < p->waiters + p->waiters_count; w++)

@@ -4,6 +4,9 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
+
+#include "base/json_scanner.h"
 
 /*| @term node-network [targets/node-programs]
  *| How harrow delivers the messages of [node programs](node-programs.md).
@@ -265,28 +268,29 @@ static struct message message_of(const struct node_programs *np, uint8_t from, j
                             .from = from, .to = dest ? endpoint_named(np->cluster, dest) : NODE_NONE};
 }
 
-/* Returns whether the JSON string that `at` is in ends before a colon. */
-static bool is_in_key(const char *at) {
-    while (*at && *at != '"') at += *at == '\\' && at[1] ? 2 : 1;
-    return *at && at[1 + strspn(at + 1, " \t\r")] == ':';
-}
-
 static bool is_escape(const char *at, const char *second_digits) {
     return strncasecmp(at, "\\ud", 3) == 0 && at[3] && strchr(second_digits, at[3]) && strnlen(at, 6) == 6;
 }
 
-/* Returns a copy of the text with ESCAPE_MARK. */
-static char *mark_escapes(const char *at) {
-    struct buffer out = {0};
-    for (size_t size; *at; at += size) {
+static void append_marked(struct json_token t, struct buffer *out) {
+    for (const char *at = (const char *)t.text.data, *end = at + t.text.size; at < end;) {
         bool high = is_escape(at, "89abAB"), pair = high && is_escape(at + 6, "cdefCDEF");
-        bool refused = high || is_escape(at, "cdefCDEF") || (strncmp(at, "\\u0000", 6) == 0 && is_in_key(at));
-        size = pair ? 12 : *at == '\\' && at[1] ? 2 : 1;
+        bool refused =
+            high || is_escape(at, "cdefCDEF") || (t.kind == JSON_TOKEN_NAME && strncmp(at, "\\u0000", 6) == 0);
+        size_t size = MIN(pair ? 12u : *at == '\\' ? 2u : 1u, (size_t)(end - at));
         if (refused && !pair)
-            buffer_append(&out, ESCAPE_MARK, strlen(ESCAPE_MARK));
+            buffer_append(out, ESCAPE_MARK, strlen(ESCAPE_MARK));
         else
-            buffer_append(&out, at, size);
+            buffer_append(out, at, size);
+        at += size;
     }
+}
+
+/* Returns a copy of the text with ESCAPE_MARK. */
+static char *mark_escapes(const char *text) {
+    struct buffer out = {0};
+    struct json_token t;
+    for (struct bytes rest = bytes_str(text); json_next_token(&rest, &t);) append_marked(t, &out);
     buffer_append(&out, "", 1);
     return (char *)out.data;
 }
