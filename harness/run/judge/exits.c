@@ -108,8 +108,12 @@ static void name_place(const struct facts *f, enum cause_kind kind, const struct
  *| - a failure logged in the last 5 s, such as a panic or a sanitizer's report, but not an exception in another
  *|   thread: `log.go:104 in raft.append: panic index out of range`.
  *| - the stack at SIGABRT: `log.c:80 in append, from main: SIGABRT`.
- *| - a Python exception at the end of the log: `journal.py:179 in load: struct.error`.
- *| - only the last line of the log, or the signal: `cannot open the log`.
+ *| - an exception of Python or Node.js at the end of the log: `journal.py:179 in load: struct.error`.
+ *| - only the last line of the log, without its prefix and its dates, or the signal: `cannot open the log`.
+ *|
+ *| A failure that a handler passes on is named after the place where it began. harrow follows a panic in a deferred
+ *| function of Go, Java's "Caused by", Python's chains and groups of exceptions, the `cause` and `errors` of Node.js,
+ *| and a Rust panic that another thread joins.
  *|
  *| The location is the innermost frame of the program's own code. harrow skips the C library and the libraries of
  *| Python, Java, Go and Rust. It skips functions whose names say that they assert or panic. It also skips a signal

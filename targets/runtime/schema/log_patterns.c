@@ -20,7 +20,7 @@ static const char *const default_failures[] = {
 
     /* An event loop logs an exception and goes on, but the work that it has ended stays undone. */
     "^Exception occurred during processing of request from",       /* Python's socketserver */
-    "http: panic serving .*: runtime error: ",                     /* Go's net/http */
+    "http2?: panic serving ",                                      /* Go's net/http */
     "Exception in callback ",                                      /* asyncio and Tornado */
     "Task exception was never retrieved",                          /* asyncio */
     "Unhandled exception in client_connected_cb",                  /* its stream servers */
@@ -96,11 +96,12 @@ static void read_defaults(const struct schema_reader *r, void *all) {
  *| - Anywhere in a line: reports of Go's race detector and of sanitizers, and exceptions that an event loop logs and
  *|   swallows. These are the exceptions of asyncio's callbacks, tasks and protocols, of Netty's handlers and tasks,
  *|   and rejected promises in Node.js.
- *| - In the handler of a request: a failed assertion in Python's `socketserver` or `http.server`, and a runtime error
- *|   in Go's `net/http`. Other exceptions of such a Python handler only get a note.
+ *| - In the handler of a request: an exception in Python's `socketserver` or `http.server`, and a panic in Go's
+ *|   `net/http`.
  *|
- *| An exception in a thread or task is no failure if it only reports a lost connection, such as
- *| `ConnectionResetError`.
+ *| An exception in a thread, task or handler is no failure if it only reports a lost connection, such as
+ *| `ConnectionResetError`. In a handler of `socketserver`, that includes the errors of parsing a request that was cut
+ *| short, such as `JSONDecodeError` and `EOFError`. A runtime error, such as `IndexError`, is always a failure.
  *|
  *| A fault that waits for a pattern in `moments` begins when harrow sees the matching line, so it comes late if the
  *| program buffers its log. In simulated time, harrow sees the line before the program returns from its next

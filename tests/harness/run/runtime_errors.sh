@@ -74,7 +74,8 @@ invalid .*Log.java:7 in entry: java.lang.IllegalStateException|${netty}java.lang
 valid|${netty}java.io.IOException: Connection reset by peer$frames
 invalid .*a.js:3 in vote: TypeError|${rejected}TypeError: x is undefined\n    at vote (/srv/a.js:3:9)
 invalid .*a.py:1 in f: AssertionError|$handler${python}AssertionError: bad index
-valid|$handler${python}ValueError: no number
+invalid .*a.py:1 in f: KeyError|$handler${python}KeyError: 7
+valid|$handler${python}EOFError
 invalid .*index out of range|2027/01/01 http: panic serving 10.0.0.2:4: runtime error: index out of range [1]
 valid|${rejected}Error: read ECONNRESET\n    at TCP.onStreamRead (node:internal/stream_base_commons:217:20)
 END
