@@ -10,9 +10,12 @@ local function note_if_missed(leader)
   return leader
 end
 
--- A field that is nil looks like one that is left out. So this warns if the nemesis has just got nil for the leader.
+-- A field that is nil looks like one that is left out. So this warns if the nemesis has just got nil for the leader,
+-- and the scenario's text may give nil for one of the missing fields.
 local function warn_of_nil_field(what, given)
-  if missed_at ~= now() or missed_by ~= coroutine.running() or given.nodes or given.from and given.to then return end
+  if missed_at ~= now() or missed_by ~= coroutine.running() or given.nodes then return end
+  local function may_be_nil(field) return not given[field] and core.may_be_nil(field) end
+  if not (may_be_nil "from" or may_be_nil "to" or not (given.from or given.to) and may_be_nil "nodes") then return end
   core.warn_of_nil(what .. ": if nodes, from or to is nil here, harrow uses its default, such as all nodes")
 end
 

@@ -119,6 +119,7 @@ struct script_loading {                    /* what loading takes and collects */
     struct needs needs;                    /* collects scenario.needs while the text is compiled and run */
     uint32_t probes;                       /* how many its steps have */
     bool may_expect;                       /* see source_may_expect */
+    uint32_t nil_options;                  /* see source_nil_options */
     bool wants_lines;                      /* an error is about a field, whose line only base/lua/lines.h can find */
     bool finds_lines;                      /* this load repeats one that wanted lines */
     struct prng prng, between_prng;

@@ -16,6 +16,7 @@ static struct { /* the scenario that was compiled last */
     char *chunk;
     struct buffer text, code;
     bool may_expect;
+    uint32_t nil_options;
 } last_compiled;
 
 static int append_bytecode(lua_State *L, const void *data, size_t size, void *buffer) {
@@ -34,6 +35,7 @@ void modules_compile(lua_State *L, struct bytes text) {
     load_chunk(L, text.data, text.size, s->chunk, "t");
     s->load.needs = (struct needs){0}; /* a drawn text replaces its file */
     s->load.may_expect = source_may_expect(text);
+    s->load.nil_options = source_nil_options(text);
 }
 
 /* Like modules_compile, but caches the last result. */
@@ -48,9 +50,11 @@ static void compile_cached(lua_State *L, struct bytes text) {
         buffer_append(&last_compiled.text, text.data, text.size);
         lua_dump(L, append_bytecode, &last_compiled.code, 0);
         last_compiled.may_expect = s->load.may_expect;
+        last_compiled.nil_options = s->load.nil_options;
     } else {
         load_chunk(L, last_compiled.code.data, last_compiled.code.size, s->chunk, "b");
         s->load.may_expect = last_compiled.may_expect;
+        s->load.nil_options = last_compiled.nil_options;
     }
 }
 
@@ -60,6 +64,7 @@ static void compile_required(lua_State *L, const char *chunk, struct bytes text)
     if (source_check(chunk + 1, text, &e)) luaL_error(L, "%s", e.text);
     load_chunk(L, text.data, text.size, chunk, "t");
     s->load.may_expect |= source_may_expect(text);
+    s->load.nil_options |= source_nil_options(text);
 }
 
 /* The text of the scenario, which has the required files, is gone once it is loaded. */

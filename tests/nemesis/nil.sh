@@ -25,6 +25,7 @@ warns 'c:kill(1) c:start_node(c:leader())' 'cluster:start_node: .* selects all n
 warns 'c:kill(choose(c:without(c:await_leader(0))))' 'cluster:without: .* selects no node'
 warns 'c:start(network.delay { nodes = c:leader() })' 'network.delay: if nodes, from or to is nil'
 warns 'c:start(network.slow_link { to = c:leader() })' 'network.slow_link: if nodes, from or to is nil'
+warns 'local l = c:leader() c:start(network.delay { from = 2, to = l })' 'network.delay: if nodes, from or to is nil'
 warns 'c:start(process.kill { 1, c:leader(), 2 })' 'harrow ignores the nodes after nil'
 try $'for _ = 1, 2 do c:resume(nil) end\nc:start_node(nil)'
 expect "each place is named once" \
@@ -40,6 +41,8 @@ for code in 'c:transfer(c:leader())' 'c:isolate { c:leader() }' 'c:start(process
 done
 for code in 'c:isolate()' 'c:isolate(c:await_leader())' 'c:start(process.kill())' 'c:kill(1, nil)' \
     'c:followers() c:start(network.loss {})' 'c:leader() sleep(0.1) c:start(network.loss {})' \
+    'c:start(network.delay { from = c:leader() or 2 })' 'c:start(network.slow_link { to = c:leader() or 2 })' \
+    'local l = c:leader() c:start(network.loss { to = "all" })' 'c:leader() c:start(network.loss {})' \
     'c:leader() spawn(function(d) d:start(network.loss {}) end)'; do
     try "$code"
     expect "$code is no mistake" is_silent

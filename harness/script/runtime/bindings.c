@@ -391,6 +391,12 @@ static int core_loads_own(lua_State *L) {
     return 1;
 }
 
+/* may_be_nil(option): returns whether the text of the scenario may give nil for `nodes`, `from` or `to`. */
+static int core_may_be_nil(lua_State *L) {
+    lua_pushboolean(L, script_of(L)->load.nil_options >> luaL_checkoption(L, 1, NULL, source_node_options) & 1);
+    return 1;
+}
+
 static int core_warn_of_nil(lua_State *L) {
     warn(L, NOTE_SCENARIO_IGNORED, luaL_checkstring(L, 1), nil_hint);
     return 0;
@@ -722,6 +728,7 @@ void core_open(lua_State *L) {
                                          {"warn", core_warn},
                                          {"fallback", core_fallback},
                                          {"loads_own", core_loads_own},
+                                         {"may_be_nil", core_may_be_nil},
                                          {"warn_of_nil", core_warn_of_nil},
                                          {"import", core_import},
                                          {"nearest", core_nearest_name},

@@ -72,6 +72,9 @@ int source_check(const char *name, struct bytes text, struct error *e);
 /* Whether the text has the word `expect`, other than as a key. This only saves time: without the word, a lookahead
  * would follow an endless nemesis through a thousand waits in each seed, and find nothing. */
 bool source_may_expect(struct bytes text);
+/* Returns the mask of these options to which the text may assign nil. In a table, that looks like leaving them out. */
+uint32_t source_nil_options(struct bytes text);
+extern const char *const source_node_options[]; /* ends with NULL */
 
 /* Pushes and returns the value as a string that contains no address. Uses __tostring. */
 const char *text_of(lua_State *L, int at);

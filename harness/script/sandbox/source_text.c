@@ -1,5 +1,7 @@
-/* Searches the text of a scenario for forbidden features, and for the word `expect`. */
+/* Searches the text of a scenario for forbidden features, for the word `expect`, and for options that may be nil. */
 #include "harness/script/sandbox/sandbox.h"
+
+#include <ctype.h>
 
 #include "base/lua/text.h"
 
@@ -31,6 +33,35 @@ bool source_may_expect(struct bytes text) {
     bool found = false;
     for (size_t at = 0; !found && (at = lua_text_word(code, at, "expect")) != NOT_FOUND; at++)
         found = lua_text_field(code, at, "expect") != at;
+    free((void *)(uintptr_t)code.data);
+    return found;
+}
+
+const char *const source_node_options[] = {"nodes", "from", "to", NULL};
+
+/* Looks at the value after the `=` at this offset. A literal is not nil, and neither is a value with a default. */
+static bool may_be_nil(struct bytes code, size_t at) {
+    size_t end = ++at, depth = 0;
+    while (at < code.size && isspace(code.data[at])) at++;
+    if (at == code.size || !(isalpha(code.data[at]) || code.data[at] == '_' || code.data[at] == '(')) return false;
+    for (; end < code.size && (depth || !strchr(",;})", code.data[end])); end++) {
+        depth += (size_t)(!!strchr("({[", code.data[end]) - !!strchr(")}]", code.data[end]));
+        if (!depth && end + 4 <= code.size && memcmp(code.data + end, " or ", 4) == 0) return false;
+    }
+    return true;
+}
+
+uint32_t source_nil_options(struct bytes text) {
+    struct bytes code = lua_text_code(text);
+    uint32_t found = 0;
+    for (uint32_t i = 0; source_node_options[i]; i++) {
+        const char *name = source_node_options[i];
+        for (size_t at = 0; (at = lua_text_word(code, at, name)) != NOT_FOUND; at++) {
+            size_t sign = at + strlen(name);
+            while (sign < code.size && isspace(code.data[sign])) sign++;
+            if (sign < code.size && code.data[sign] == '=' && may_be_nil(code, sign)) found |= 1u << i;
+        }
+    }
     free((void *)(uintptr_t)code.data);
     return found;
 }
