@@ -250,7 +250,8 @@ struct script_cluster {
 #define SCRIPT_TAG (UINT64_C(1) << 63)
 int script_start(struct script *s, struct script_cluster *cluster, struct error *e);
 int script_wake(struct script *s, uint64_t tag, struct error *e);
-void script_stop(struct script *s); /* stops all nemeses; the caller ends their faults */
+bool script_has_nemeses_left(const struct script *s); /* one of the scenario, or its offspring, has not returned */
+void script_stop(struct script *s);                   /* stops all nemeses; the caller ends their faults */
 /* Returns what the stopped nemeses have done, and what they had left to do. */
 const struct nemesis_log *script_nemesis_log(struct script *s);
 struct fallback;

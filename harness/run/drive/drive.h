@@ -155,6 +155,7 @@ struct loop {
     bool abandons;                  /* a recipe ends with an unknown outcome instead of taking a further step */
     struct completion probe;        /* how the last probe ended */
     bool issue_pending;             /* a wake-up for the current instant is pending */
+    uint64_t workload_end_ns;       /* just after its last operation, if the main phase went on for the faults; or 0 */
     uint64_t until_ns;              /* no operation starts from this time on */
     uint64_t timer_ns;              /* the earliest pending wake-up, or UINT64_MAX */
     uint64_t stuck_ns, stuck_count; /* counts the wake-ups since that time, to detect an endless loop */

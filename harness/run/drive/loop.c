@@ -221,8 +221,14 @@ static void set_timer(struct runner *r, uint64_t due_ns) {
     r->world->ops->wake_at(r->world, due_ns, TAG_TIMER);
 }
 
+/* The main phase outlasts its workload for as long as a nemesis or a fault does, or else faults would be cut off. */
 static void finish_if_idle(struct runner *r) {
-    if (r->loop.generator_done && r->loop.clients_free == r->loop.clients) loop_halt(r, HALT_DONE);
+    if (!r->loop.generator_done || r->loop.clients_free < r->loop.clients) return;
+    bool in_main_phase = r->loop.generator && !r->main_end_ns;
+    if (!in_main_phase || !(r->injector.active_count || (r->script && script_has_nemeses_left(r->script))))
+        loop_halt(r, HALT_DONE);
+    else if (!r->loop.workload_end_ns)
+        r->loop.workload_end_ns = now_ns(r) + 1;
 }
 
 static bool detect_endless_loop(struct runner *r);
@@ -380,6 +386,7 @@ static void on_wake(void *ctx, uint64_t tag) {
         if (script_wake(r->script, tag, &r->failure)) loop_halt(r, HALT_SCRIPT);
         if (r->injector.base.is_over && !r->main_end_ns && r->halt == HALT_NONE) loop_halt(r, HALT_DONE);
         cut_off_watch(r);
+        if (r->loop.workload_end_ns && !r->main_end_ns) finish_if_idle(r);
         return;
     }
     if (tag == CUT_OFF_TAG) {

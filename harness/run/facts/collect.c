@@ -8,6 +8,7 @@ void facts_collect_duties(const struct runner *r, struct facts *f) {
                         .nodes = w->nodes,
                         .endpoints = regions_endpoints(&w->regions, w->nodes),
                         .end_ns = r->main_end_ns,
+                        .workload_end_ns = r->loop.workload_end_ns,
                         .application = r->target->services,
                         .recovery.limit_ns = r->scenario->settle_ns};
     collect_service(r, f);

@@ -38,7 +38,7 @@ void collect_nemeses(const struct runner *r, struct facts *f) {
                                         .idle_links_ok = t->idle_links_ok,
                                         .crashes_spared = r->injector.spared.faults,
                                         .crash_too_wide = r->injector.spared.too_wide,
-                                        .workload_ended = r->main_end_ns < r->time_ns,
+                                        .workload_ended = r->main_end_ns < r->time_ns || r->loop.workload_end_ns,
                                         .names_no_leader = t->text.size && !target_names_leader(t),
                                         .leaderless = shape_has_no_leader(&r->declared.shape),
                                         .moves_leader = t->transfers,

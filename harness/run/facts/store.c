@@ -62,6 +62,7 @@ const struct field facts_fields[] = {
     {FIELD(facts, nodes, AS_INTEGER), .below = NODES_MAX + 1},
     {FIELD(facts, endpoints, AS_INTEGER), .below = ENDPOINTS_MAX + 1},
     {FIELD(facts, end_ns, AS_INTEGER)},
+    {FIELD(facts, workload_end_ns, AS_INTEGER)},
     {FIELD(facts, late, AS_OBJECT), lateness_fields},
     {FIELD(facts, application, AS_OBJECT), application_fields},
     {FIELD(facts, setup, AS_OBJECT), setup_facts_fields},

@@ -24,6 +24,7 @@ struct facts {
     struct fault_scope *scopes;    /* what each fault of the history reached */
     uint32_t nodes, endpoints;     /* the endpoints are the nodes, and then the clients of each region */
     uint64_t end_ns;               /* when the main phase ended */
+    uint64_t workload_end_ns;      /* when the workload ended, if the main phase went on for the faults; or 0 */
     struct lateness late;
     struct services application; /* the services of the target, if it has any */
 
@@ -38,3 +39,8 @@ struct facts {
 
     struct arena arena; /* owns what the facts do not borrow from their run */
 };
+
+/* Returns when the clients stopped working. A rate says nothing about the time after that. */
+static inline uint64_t load_end_ns(const struct facts *f) {
+    return f->workload_end_ns && f->workload_end_ns < f->end_ns ? f->workload_end_ns : f->end_ns;
+}

@@ -293,6 +293,12 @@ static void fail_overdue_expectations(struct script *s, lua_State *co) {
     }
 }
 
+bool script_has_nemeses_left(const struct script *s) {
+    for (const struct nemesis *n = s->nemeses.slots; n < s->nemeses.slots + s->nemeses.count; n++)
+        if (n->co_ref != LUA_NOREF && n->listed < s->scenario.nemeses) return true;
+    return false;
+}
+
 void script_stop(struct script *s) {
     for (uint32_t i = 0; i < s->nemeses.count && !s->nemeses.stopped; i++)
         if (s->nemeses.slots[i].co_ref != LUA_NOREF) fail_overdue_expectations(s, s->nemeses.slots[i].co);

@@ -157,7 +157,7 @@ static size_t compare_windows(const struct timeline *t, const struct service_che
                                .quiet_ns = backlog_end_ns(d, quiet_ns, f->service.timeout_ns)};
         uint64_t from_ns = c.quiet_ns + k->limit_ns;
 
-        uint64_t calm_until_ns = MIN(next.start_ns, f->end_ns);
+        uint64_t calm_until_ns = MIN(next.start_ns, load_end_ns(f));
         uint64_t last_ns = calm_until_ns - MIN(calm_until_ns, f->service.timeout_ns);
         struct span when = {from_ns, MIN(from_ns + k->limit_ns, last_ns)};
         if (next.start_ns > quiet_ns) disturbed_ns = next.start_ns;

@@ -55,8 +55,8 @@ static uint64_t slow_start_ns(const struct facts *f) {
  * no request remains. Some systems serve reads at once but writes only after their first election, or the other way
  * round. The start then lasts until both work, within its usual limits. */
 uint64_t start_end_ns(const struct facts *f) {
-    uint64_t end_ns = history_start_ns(f->history, f->end_ns);
-    uint64_t limit_ns = MIN(history_start_limit_ns(f->history, f->end_ns), first_fault_ns(f));
+    uint64_t end_ns = history_start_ns(f->history, load_end_ns(f));
+    uint64_t limit_ns = MIN(history_start_limit_ns(f->history, load_end_ns(f)), first_fault_ns(f));
     bool failed[REQUEST_OTHER + 1] = {0}, works[REQUEST_OTHER + 1] = {[REQUEST_OTHER] = true};
     for (size_t i = 0; i < f->service.requests_count && f->service.requests[i].sent_ns < limit_ns; i++) {
         const struct request *r = &f->service.requests[i];
@@ -81,7 +81,7 @@ static void explain_rest(const struct facts *f, struct check_result *out) {
  * time. `from` and `to` narrow the selected time further. A fault lasts for as long as it is active, but one that
  * destroys nodes lasts only until its own end. */
 static struct spans spans_of(const struct timeline *t, const struct service_check *k, uint64_t start_ns) {
-    uint64_t end_ns = k->to_ns ? MIN(k->to_ns, t->facts->end_ns) : t->facts->end_ns;
+    uint64_t end_ns = k->to_ns ? MIN(k->to_ns, load_end_ns(t->facts)) : load_end_ns(t->facts);
     struct spans spans = {.times = xmalloc(2 * (size_t)(t->end - t->periods) * sizeof *spans.times)};
     for (const struct period *p = t->periods; p < t->end; p++) {
         enum service_when phase = p->during                               ? WHEN_DURING
