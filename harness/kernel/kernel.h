@@ -207,6 +207,13 @@ struct kernel_finding { /* something that the simulation could not do */
     uint64_t count;
     uint64_t delay_ns, longest_hold_ns; /* of FINDING_DELAYED */
     char program[32], what[160];
+    struct kernel_failed_calls { /* of FINDING_UNSUPPORTED: the periods in which such calls failed, on all hosts */
+        uint8_t host;
+        int error;
+        uint64_t first_ns, last_ns;
+        bool ended_process; /* at last_ns, the process ended before the thread had done anything but print */
+    } *failed;
+    size_t failed_count, failed_capacity;
 };
 const struct kernel_finding *kernel_findings(const struct kernel *k, size_t *count);
 bool kernel_has_halted(const struct kernel *k); /* after a standstill or an interrupt; kernel_run then does nothing */

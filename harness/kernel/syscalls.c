@@ -1,6 +1,7 @@
 /* Dispatches the system calls: runs the handler that syscalls.def names, or refuses the call as unsupported. Opens,
  * reads and writes go to the part that is responsible for their descriptor. */
 #include <errno.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "harness/kernel/internal.h"
@@ -12,6 +13,16 @@
  * processor. */
 static void handle_rseq(struct thread *t) {
     syscall_return(t, -ENOSYS);
+}
+
+/* Which pages are in memory depends on the real machine, so all of them seem to be. Linux checks the arguments. */
+static void handle_mincore(struct thread *t) {
+    if (syscall_execute(t) < 0) return;
+    uint8_t resident[PAGE_BYTES];
+    memset(resident, 1, sizeof resident);
+    uint64_t pages = (t->args[1] + PAGE_BYTES - 1) / PAGE_BYTES;
+    for (uint64_t done = 0; done < pages; done += sizeof resident)
+        memory_write(t, t->args[2] + done, resident, MIN(pages - done, sizeof resident));
 }
 
 static void handle_open(struct thread *t) {
@@ -77,7 +88,9 @@ static void run_handler(struct thread *t) {
 
 void syscall_dispatch(struct thread *t) {
     if (t->program->needs_watching) program_watch_io(t);
+    t->k->tracer->unsupported = NULL;
     if (!pace_before_call(t) && !preempt_at_call(t)) run_handler(t);
+    findings_on_call(t);
     if (t->state != THREAD_WAITING && t->in_call) syscall_finish(t);
     if (t->state != THREAD_WAITING || t->schedule->wait != WAIT_DESCRIPTORS) thread_close_copies(t);
 }

@@ -35,6 +35,23 @@ static void note_leak(struct run_result *out) {
     buffer_free(&text);
 }
 
+/* The findings have the details, but only notes reach JUnit and the summaries. */
+static void note_harmless_findings(struct run_result *out) {
+    struct buffer calls = {0};
+    const json_t *finding;
+    size_t i;
+    json_array_foreach(out->findings, i, finding) {
+        if (strcmp(json_text_at(finding, "kind"), history_finding_names[FINDING_UNSUPPORTED]) == 0)
+            buffer_printf(&calls, "%s%s (%s)", calls.size ? "; " : "", json_text_at(finding, "what"),
+                          json_text_at(finding, "program"));
+    }
+    if (calls.size)
+        notes_printf(&out->notes, NOTE_UNSUPPORTED_CALLS, "%s: %s", note_rows[NOTE_UNSUPPORTED_CALLS].text,
+                     buffer_text(&calls));
+    buffer_free(&calls);
+    if (findings_first(out->findings, FINDING_DELAYED)) notes_add(&out->notes, NOTE_DELAYED_THREADS);
+}
+
 /* A hunt need not say this about a drawn scenario, because other seeds pin the clients. */
 static void note_unasked_minority(const struct runner *r, struct run_result *out) {
     const struct world_config *w = &r->scenario->world;
@@ -136,6 +153,7 @@ static void note_course(const struct runner *r, struct run_result *out) {
     if (out->is_over_budget) notes_add(&out->notes, NOTE_OVER_BUDGET);
     early_checks_note(r, out);
     note_leak(out);
+    note_harmless_findings(out);
     const char *why = latency_worthless(r->history, r->main_end_ns);
     if (why) notes_printf(&out->notes, NOTE_WORTHLESS_LATENCIES, "the latencies of this run are worthless: %s", why);
     texts_free();

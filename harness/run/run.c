@@ -6,8 +6,10 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "harness/run/command.h"
+#include "harness/run/facts/collect.h"
 #include "harness/run/judge/judge.h"
 #include "harness/run/judge/results.h"
+#include "harness/run/judge/unsupported_calls.h"
 
 static void watch_run(struct runner *r) {
     early_checks_step(r);
@@ -126,6 +128,18 @@ static void abandon_attempt(struct runner *r) {
     record_discard(r);
 }
 
+/* The result of such a run names the call, which the error of a failed start would not. */
+static bool has_exit_after_unsupported_call(const struct runner *r) {
+    struct facts f;
+    bool found = false;
+    facts_collect(r, &f);
+    for (size_t i = 0; i < f.exits.exits_count; i++)
+        found |= unsupported_call_before(&f, f.exits.exits[i].node, f.exits.exits[i].time_ns,
+                                         &f.exits.exits[i].place) != NULL;
+    facts_free(&f);
+    return found;
+}
+
 static struct outcome judge_and_store(struct runner *r, const struct attempt *a, struct run_result *out) {
     bool has_unready_node = r->world->activity.never_ready;
     uint64_t cpu_before_ns = clock_ns(CLOCK_PROCESS_CPUTIME_ID);
@@ -134,6 +148,7 @@ static struct outcome judge_and_store(struct runner *r, const struct attempt *a,
     json_real_set(own, json_real_value(own) + ns_to_seconds(clock_ns(CLOCK_PROCESS_CPUTIME_ID) - cpu_before_ns));
     struct outcome x = {.may_be_wedged = out->verdict == VERDICT_UNKNOWN && is_silent_under_faults(r),
                         .doubts_start = has_unready_node && out->verdict != VERDICT_VALID && !r->interrupted_ns};
+    if (x.doubts_start && out->verdict == VERDICT_UNKNOWN) x.doubts_start = !has_exit_after_unsupported_call(r);
     x.has_new_crash = x.doubts_start && has_new_start_crash(r);
     bool crashed_at_start = has_unready_node && r->halt == HALT_STANDSTILL;
     out->stopped_at_violation = out->verdict == VERDICT_INVALID && (r->halt == HALT_VIOLATION || crashed_at_start ||

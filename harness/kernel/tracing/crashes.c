@@ -41,9 +41,12 @@ void crash_on_signal(struct thread *t, int signal_number) {
     if ((is_fatal || !p->is_go) && registers_get(t, &r))
         p->crash_signals[p->crash_signals_count++ % CRASH_SIGNALS_MAX] =
             (struct crash_signal){t->tid, signal_number, r.rip};
-    if (is_fatal) report(p, 0, signal_number);
+    if (!is_fatal) return;
+    findings_on_end(t);
+    report(p, 0, signal_number);
 }
 
 void crash_on_exit(struct thread *t) {
+    if (t->program->pid == t->program->root_pid && is_reported(t->program)) findings_on_end(t);
     if (t->program->crash_signals_count && is_reported(t->program)) report(t->program, t->tid, 0);
 }

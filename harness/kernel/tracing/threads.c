@@ -14,6 +14,7 @@ void tracer_free(struct tracer *tracer) {
     for (size_t i = 0; i < tracer->threads_count; i++) free(tracer->threads[i]);
     free(tracer->threads);
     free(tracer->programs);
+    for (size_t i = 0; i < tracer->findings_count; i++) free(tracer->findings[i].failed);
     free(tracer->findings);
     free(tracer->cpu_uses);
     free(tracer);

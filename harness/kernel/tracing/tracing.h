@@ -175,6 +175,11 @@ struct program {             /* one traced process */
         uint64_t address;
     } crash_signals[CRASH_SIGNALS_MAX];
     uint32_t crash_signals_count;
+    struct {
+        pid_t tid; /* of the thread whose unsupported call has failed, until it goes on with its work; or 0 */
+        size_t finding;
+        int error;
+    } failed_call;
 
     pid_t parent_pid;                  /* the program that created it, or 0 */
     uint64_t counted_cpu_ns;           /* its real CPU time that is in cpu_uses already */
@@ -209,6 +214,7 @@ struct tracer {
     size_t cpu_uses_count, cpu_uses_capacity;
     struct kernel_finding *findings;
     size_t findings_count, findings_capacity;
+    struct kernel_finding *unsupported; /* the latest finding, if it says that the current call is unsupported */
 };
 
 /* tracer.c */
@@ -343,6 +349,8 @@ void counter_trap_finish(void);
 /* findings.c */
 void report_finding(const struct thread *t, enum finding_kind kind, const char *format, ...) PRINTF_LIKE(3, 4);
 void report_delay(const struct thread *t, struct delay delay, const char *why);
+void findings_on_call(struct thread *t); /* after its handler */
+void findings_on_end(struct thread *t);  /* the thread is ending a main process, or crashing any process */
 
 /* symbols.c */
 struct thread_text {

@@ -53,6 +53,33 @@ static const char *describe_hosts(const struct world_caveats *c, struct facts *f
     return keep_text(f, &text);
 }
 
+static const char *keep_string(struct facts *f, const char *text) {
+    return arena_copy(&f->arena, text, strlen(text) + 1);
+}
+
+static void collect_failed_calls(struct facts *f, const json_t *findings) {
+    struct setup_facts *s = &f->setup;
+    const json_t *finding, *period;
+    size_t i, k, count = 0;
+    json_array_foreach(findings, i, finding) count += json_array_size(json_object_get(finding, "failed"));
+    if (!count) return;
+
+    s->failed_calls = arena_alloc(&f->arena, count * sizeof *s->failed_calls);
+    json_array_foreach(findings, i, finding) {
+        json_array_foreach(json_object_get(finding, "failed"), k, period) {
+            json_int_t node = json_integer_at(period, "node");
+            s->failed_calls[s->failed_calls_count++] =
+                (struct failed_calls){.call = keep_string(f, json_text_at(finding, "what")),
+                                      .program = keep_string(f, json_text_at(finding, "program")),
+                                      .first_ns = (uint64_t)(json_number_at(period, "from") * 1e9),
+                                      .last_ns = (uint64_t)(json_number_at(period, "to") * 1e9),
+                                      .error = (uint32_t)json_integer_at(period, "errno"),
+                                      .node = node ? (uint8_t)(node - 1) : NODE_NONE,
+                                      .ended_process = json_true_at(period, "fatal")};
+        }
+    }
+}
+
 static void collect_findings(struct facts *f) {
     json_t *findings = findings_json(f->history);
     for (enum finding_kind kind = 0; kind < FINDING_KINDS; kind++) {
@@ -63,6 +90,7 @@ static void collect_findings(struct facts *f) {
         f->setup.findings[kind] =
             (struct first_finding){keep_text(f, &text), (uint64_t)(json_number_at(first, "time") * 1e9)};
     }
+    collect_failed_calls(f, findings);
     json_decref(findings);
 }
 

@@ -103,6 +103,12 @@ static const struct field finding_fields[] = {
     {FIELD(first_finding, time_ns, AS_INTEGER)},
     {0},
 };
+static const struct field failed_calls_fields[] = {
+    {FIELD(failed_calls, call, AS_STRING)},        {FIELD(failed_calls, program, AS_STRING)},
+    {FIELD(failed_calls, first_ns, AS_INTEGER)},   {FIELD(failed_calls, last_ns, AS_INTEGER)},
+    {FIELD(failed_calls, error, AS_INTEGER)},      {FIELD(failed_calls, node, AS_NODE)},
+    {FIELD(failed_calls, ended_process, AS_FLAG)}, {0},
+};
 static const struct field mistake_fields[] = {
     {FIELD(mistake_facts, text, AS_STRING)},
     {FIELD(mistake_facts, last_lines, AS_STRING)},
@@ -134,6 +140,7 @@ const struct field setup_facts_fields[] = {
     {FIELD_LIST(setup_facts, lua_results, lua_results_count, AS_OBJECT), check_result_fields},
     {FIELD_ARRAY(setup_facts, busy_after_main_ns, AS_INTEGER), .by_node = true},
     {FIELD_ARRAY(setup_facts, findings, AS_OBJECT), finding_fields},
+    {FIELD_LIST(setup_facts, failed_calls, failed_calls_count, AS_OBJECT), failed_calls_fields},
     {FIELD(setup_facts, target, AS_OBJECT), target_fields},
     {FIELD(setup_facts, settings, AS_OBJECT), settings_fields},
     {FIELD(setup_facts, machine, AS_OBJECT), machine_fields},

@@ -7,6 +7,7 @@
 
 #include "harness/run/judge/prefix.h"
 #include "harness/run/judge/recovery.h"
+#include "harness/run/judge/unsupported_calls.h"
 #include "history/failures.h"
 
 /* Whether the violation was complete before this time. With `misses`, its period is only one of several outages. */
@@ -301,6 +302,42 @@ static void blame_simulator(const struct judge *j, struct check_list *c) {
     if (standstill && !wrong && !s->mistake.text) insert_simulator_check(c, standstill, "simulated time stood still");
 }
 
+struct limit_crash { /* the first crash that an unsupported call led to */
+    const struct failed_calls *calls;
+    const struct failure_place *place;
+    uint64_t time_ns;
+};
+
+static void consider_crash(const struct facts *f, uint8_t node, uint64_t time_ns, const struct failure_place *place,
+                           struct limit_crash *first) {
+    const struct failed_calls *calls = unsupported_call_before(f, node, time_ns, place);
+    if (calls && (!first->calls || time_ns < first->time_ns)) *first = (struct limit_crash){calls, place, time_ns};
+}
+
+/* The checks that are silent if they pass judge crashes. They have left out those of unsupported calls, so their
+ * violations are other ones, and remain. So do wrong values, which no crash may cause. */
+static void blame_unsupported_call(const struct facts *f, struct check_list *c) {
+    const struct exit_facts *x = &f->exits;
+    struct limit_crash first = {0};
+    for (size_t i = 0; i < x->exits_count; i++)
+        consider_crash(f, x->exits[i].node, x->exits[i].time_ns, &x->exits[i].place, &first);
+    for (size_t i = 0; i < x->failures_count; i++)
+        consider_crash(f, x->failures[i].node, x->failures[i].time_ns, &x->failures[i].place, &first);
+    for (size_t i = 0; i < x->clients.count; i++)
+        consider_crash(f, NODE_NONE, x->clients.list[i].time_ns, &x->clients.list[i].place, &first);
+    if (!first.calls) return;
+
+    const struct failed_calls *calls = first.calls;
+    struct check_result cause = check_result_new(
+        "simulator", VERDICT_UNKNOWN,
+        "%s on %s crashed at %.1f s after a call that harrow does not support (%s): %.200s; try --world local",
+        calls->program, calls->node == NODE_NONE ? "a client" : node_name(calls->node).text,
+        ns_to_seconds(first.time_ns), calls->call, first.place->headline ? first.place->headline : first.place->cause);
+    cause.reason = "a program needs a call that harrow does not support";
+    add_limited_cause(c, cause, TRAIT_NEEDS_MACHINE | TRAIT_NEEDS_ANSWERS | TRAIT_NEEDS_SPEED | TRAIT_LOAD,
+                      TRAIT_SILENT, first.time_ns);
+}
+
 static struct check_result describe_early_end(const struct setup_facts *s) {
     double end_s = ns_to_seconds(s->interrupted_ns);
     if (!s->shortage) return check_result_new("complete", VERDICT_UNKNOWN, "interrupted at %.1f s", end_s);
@@ -345,5 +382,6 @@ void check_outside_causes(const struct judge *j, struct check_list *c) {
     if (s->settings.pinned_by_set) blame_pinning(c);
     if (m->hosts) checks_insert(c, c->count, check_note("hosts", "%s", m->hosts), 0);
     if (m->host_problem) blame_host(m->host_problem, c);
+    blame_unsupported_call(f, c);
     blame_simulator(j, c);
 }

@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "harness/run/judge/recovery.h"
+#include "harness/run/judge/unsupported_calls.h"
 
 #define WAIT_NS_MIN (250 * NS_PER_MS) /* the last try of an operation may get very little time */
 #define LOCK_WAIT_NS (2 * NS_PER_S)   /* a database may look for a deadlock only after a second */
@@ -74,6 +75,7 @@ static bool system_was_slow(const struct facts *f, const struct client_incident 
 
 static bool is_unexcused(const struct facts *f, const struct client_incident *x) {
     if (x->is_overdue) return !follows_fault(f, x) && !system_was_slow(f, x);
+    if (unsupported_call_before(f, NODE_NONE, x->time_ns, &x->place)) return false;
     return x->is_memory_error || (is_crash(x) && !x->place.is_expected && !follows_fault(f, x));
 }
 

@@ -6,6 +6,7 @@
  * `disk.error` before any of its calls has failed. Nor may it die of SIGSEGV while it shuts down. */
 #include "harness/run/judge/facts.h"
 #include "harness/run/judge/slight.h"
+#include "harness/run/judge/unsupported_calls.h"
 
 #define NOTICE_NS (5 * NS_PER_S) /* a node may take this long to notice a fault that has ended, and to shut down */
 
@@ -143,6 +144,7 @@ bool exit_is_routine(const struct facts *f, const struct node_exit *x) {
 
 const char *exit_excuse(const struct facts *f, const struct node_exit *x) {
     if (x->failed_assertion) return "failed assertion"; /* the check "invariants" reports these */
+    if (unsupported_call_before(f, x->node, x->time_ns, &x->place)) return UNSUPPORTED_CALL_EXCUSE;
     if (may_exit_joining(f, x)) return "may_exit_joining";
     /* A program may let a child try something that can crash. */
     if (x->place.is_expected && (x->of_child || x->subject != SUBJECT_MEMORY)) return "may_crash";
@@ -153,6 +155,7 @@ const char *exit_excuse(const struct facts *f, const struct node_exit *x) {
  * survive all faults. */
 const char *failure_excuse(const struct facts *f, const struct node_failure *failure) {
     struct incident x = {failure->time_ns, failure->node, failure->subject, failure->phase};
+    if (unsupported_call_before(f, x.node, x.time_ns, &failure->place)) return UNSUPPORTED_CALL_EXCUSE;
     if (failure->kind == FAILURE_ASSERTION && x.subject != SUBJECT_IO) return NULL;
     if (failure->place.is_expected && x.subject != SUBJECT_MEMORY) return "may_crash";
     return failure->kind == FAILURE_PANIC ? find_cause_or_allowance(f, x) : find_cause(f, x);

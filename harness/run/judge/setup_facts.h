@@ -48,6 +48,14 @@ struct machine_facts {
     uint64_t late_pod_ns;
 };
 
+struct failed_calls { /* a period in which the simulated kernel refused one kind of call that it does not support */
+    const char *call, *program;
+    uint64_t first_ns, last_ns;
+    uint32_t error;     /* the errno value */
+    uint8_t node;       /* NODE_NONE for the programs of clients */
+    bool ended_process; /* at last_ns, the process ended before the thread had done anything but print */
+};
+
 struct first_finding { /* of one kind, by the simulated kernel */
     const char *text;  /* NULL if there is none */
     uint64_t time_ns;
@@ -96,6 +104,8 @@ struct setup_facts {
     struct machine_facts machine;
     struct store_facts store;
     struct first_finding findings[FINDING_KINDS];
+    struct failed_calls *failed_calls;
+    size_t failed_calls_count;
     struct mistake_facts mistake;
     struct early_violation early;
 };

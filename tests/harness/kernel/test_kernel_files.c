@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/shm.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -268,6 +269,24 @@ static void lost_changes_of_files_are_reported(void) {
     puts(outcome(stat("a", &st)));
 }
 
+static void mincore_checks_its_arguments(void) {
+    unsigned char in_memory[4] = {0, 0, 0, 0};
+    char *pages = mmap(NULL, 3 * 4096, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE, -1, 0);
+    printf("%s ", outcome(mincore(pages, 2 * 4096 + 1, in_memory)));
+    printf("%d%d%d%d ", in_memory[0], in_memory[1], in_memory[2], in_memory[3]);
+    printf("%s ", outcome(mincore(pages + 1, 1, in_memory)));
+    printf("%s ", outcome(mincore(pages, 1, (unsigned char *)8)));
+    munmap(pages + 4096, 4096);
+    puts(outcome(mincore(pages, 3 * 4096, in_memory)));
+}
+
+static void mincore_hides_the_real_memory(void) {
+    static unsigned char in_memory[5000];
+    size_t size = sizeof in_memory * 4096;
+    mincore(mmap(NULL, size, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0), size, in_memory);
+    puts(memchr(in_memory, 0, sizeof in_memory) ? "some" : "all");
+}
+
 static const struct probe probes[] = {
     PROBE(open_keeps_its_flags, "2000 4000 1 ENOENT\n"),
     PROBE(a_reader_of_a_fifo_waits_for_a_writer, "on time 1\non time 0\n"),
@@ -286,5 +305,7 @@ static const struct probe probes[] = {
     PROBE(lost_changes_of_files_are_reported, "ok\n", .simulated_only = true, .finding = "max_queued_events",
           .unavailable = inotify_queue_is_long),
     PROBE(shared_memory_has_simulated_times, "0 1\n"),
+    PROBE(mincore_checks_its_arguments, "ok 1110 EINVAL EFAULT ENOMEM\n"),
+    PROBE(mincore_hides_the_real_memory, "all\n", .simulated_only = true),
 };
 PROBES_MAIN(probes)

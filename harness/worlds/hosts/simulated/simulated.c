@@ -163,6 +163,21 @@ static json_t *printable_json(const char *text) {
     return string;
 }
 
+static double seconds_since(uint64_t start_ns, uint64_t time_ns) {
+    return time_ns > start_ns ? ns_to_seconds(time_ns - start_ns) : 0;
+}
+
+static json_t *failed_calls_json(const struct simulated *s, const struct kernel_finding *f, uint64_t start_ns) {
+    json_t *all = json_array();
+    for (size_t i = 0; i < f->failed_count; i++) {
+        const struct kernel_failed_calls *c = &f->failed[i];
+        json_array_append_new(all, json_pack("{s:i, s:i, s:f, s:f, s:b}", "node", c->host < s->nodes ? c->host + 1 : 0,
+                                             "errno", c->error, "from", seconds_since(start_ns, c->first_ns), "to",
+                                             seconds_since(start_ns, c->last_ns), "fatal", c->ended_process));
+    }
+    return all;
+}
+
 static void add_findings(struct host *h) {
     struct simulated *s = simulated_of(h);
     uint64_t start_ns = kernel_now(s->kernel) - world_now_ns(s->world);
@@ -172,9 +187,9 @@ static void add_findings(struct host *h) {
         json_t *facts = json_pack("{s:s, s:o, s:o, s:o, s:f, s:I}", "kind", history_finding_names[f->kind], "program",
                                   printable_json(f->program), "what", printable_json(f->what), "node",
                                   on_node ? json_string(node_name(f->host).text) : json_string("a client"), "time",
-                                  f->time_ns > start_ns ? (double)(f->time_ns - start_ns) / 1e9 : 0.0, "count",
-                                  (json_int_t)f->count);
+                                  seconds_since(start_ns, f->time_ns), "count", (json_int_t)f->count);
         if (f->time_ns < start_ns) json_object_set_new(facts, "starting", json_true());
+        if (f->failed_count) json_object_set_new(facts, "failed", failed_calls_json(s, f, start_ns));
         if (f->kind == FINDING_DELAYED) {
             json_object_set_new(facts, "delay", json_real((double)f->delay_ns / 1e9));
             json_object_set_new(facts, "longest_hold", json_real((double)f->longest_hold_ns / 1e9));

@@ -47,7 +47,7 @@ check_unsupported() {
     local listed='^    unsupported calls of perl: io_uring_setup, system call 1000$'
     call run short.lua --target ./leaky.lua --seed 1
     expect_said "a run lists all unsupported calls, and stays valid" 0 "$listed"
-    expect_none "and gets no warning for them" "$(grep '^note' out.txt)"
+    expect_same "and has one note for them" "$(grep -c '^note' out.txt)" 1
     expect_found "the report lists them" '<td>io_uring_setup</td>' "$(cat store/short-*/*.html)"
     call show last
     expect_said "so does the stored run" 0 "$listed"
