@@ -118,8 +118,8 @@ bool json_string_token(struct json *j, struct bytes *out) {
     }
     size_t offset = j->decoded.size;
     for (;;) {
-        buffer_append(&j->decoded, start, (size_t)(j->at - start));
         if (j->at == j->end || (*j->at != '"' && *j->at != '\\')) return not_plain(j);
+        buffer_append(&j->decoded, start, (size_t)(j->at - start));
         if (*j->at++ == '"') break;
         if (!json_escape(j)) return false;
         start = j->at;
@@ -257,6 +257,21 @@ struct bytes json_field_text(struct bytes object, const char *name) {
             bytes_equal(bytes_of(t.text.data + 1, t.text.size - 2), bytes_str(name)))
             return value_after_name(object);
     return (struct bytes){0};
+}
+
+bool json_is_valid(struct bytes text) {
+    struct json j = {0};
+    struct bytes raw;
+    json_start(&j, text);
+    bool is_valid = json_skip(&j, &raw) && json_done(&j);
+    json_free(&j);
+    return is_valid;
+}
+
+bool json_is_utf8(struct bytes text) {
+    for (size_t at = 0, size; at < text.size; at += size)
+        if (!(size = text.data[at] < 0x80 ? 1 : utf8_size(bytes_of(text.data + at, text.size - at)))) return false;
+    return true;
 }
 
 void json_print_u64(uint64_t number, struct buffer *out) {

@@ -31,6 +31,9 @@ bool json_word(struct json *j, const char *text);  /* null, true or false */
 bool json_skip(struct json *j, struct bytes *raw); /* any value */
 bool json_done(struct json *j);                    /* nothing but space is left */
 
+bool json_is_valid(struct bytes text); /* whether json_skip takes all of it */
+bool json_is_utf8(struct bytes text);  /* the scanner does not ask for that, but other programs do */
+
 /* The next two are for text that may be invalid, and that something else parses or has parsed. They never fail. */
 enum json_token_kind {
     JSON_TOKEN_NAME,   /* a string before a colon; with its quotes */

@@ -6,14 +6,17 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "base/json_scanner.h"
 #include "base/lua/number.h"
+#include "base/lua/schema.h"
 
-#define ENCODE_DEPTH_MAX 101u /* json.encode has checked its own limit */
+#define SERVER_DEPTH_MAX 101u               /* whatever json.decode returns */
+#define SERVER_BYTES_MAX ((size_t)64 << 20) /* the Lua state of a target file cannot hold more */
 
 struct output {
     lua_State *L;
     const void *array_type, *object_type;
-    bool like_encode;
+    bool for_server;
     struct buffer text;
     struct error *e;
 };
@@ -57,23 +60,10 @@ static void put(struct output *w, const char *text) {
     buffer_append(&w->text, text, strlen(text));
 }
 
-/* As in a history, \udc80 to \udcff stand for bytes that are not UTF-8. */
-static void put_string(struct output *w, struct bytes text) {
-    static const char names[] = "\"\\bfnrt", stands_for[] = "\"\\\b\f\n\r\t";
-    put(w, "\"");
-    for (size_t i = 0; i < text.size && w->text.size <= EXACT_JSON_BYTES_MAX;) {
-        uint8_t c = text.data[i];
-        size_t size = c < ' ' ? 0 : utf8_size(bytes_of(text.data + i, text.size - i));
-        const char *escaped = c ? strchr(stands_for, c) : NULL;
-        if (escaped)
-            buffer_printf(&w->text, "\\%c", names[escaped - stands_for]);
-        else if (size)
-            buffer_append(&w->text, text.data + i, size);
-        else
-            buffer_printf(&w->text, "\\u%04x", c < ' ' ? c : 0xdc00u + c);
-        i += size ? size : 1;
-    }
-    put(w, "\"");
+static int put_string(struct output *w, struct bytes text) {
+    if (w->for_server && !json_is_utf8(text)) return error_set(w->e, "a string is not UTF-8 (use json.pack or base64)");
+    json_print_string(text, &w->text);
+    return 0;
 }
 
 static int put_number(struct output *w, int at) {
@@ -82,7 +72,7 @@ static int put_number(struct output *w, int at) {
     lua_Integer integer = lua_tointegerx(w->L, at, &is_whole);
     if (!isfinite(lua_tonumber(w->L, at))) return error_set(w->e, "a number that is not finite cannot be a value");
     if (is_whole)
-        buffer_printf(&w->text, "%lld", (long long)integer);
+        buffer_printf(&w->text, "%lld%s", (long long)integer, w->for_server && !lua_isinteger(w->L, at) ? ".0" : "");
     else
         put(w, number_print_float(lua_tonumber(w->L, at), text));
     return 0;
@@ -124,10 +114,10 @@ static int put_object(struct output *w, int at, uint32_t depth) {
     put(w, "{");
     for (lua_pushnil(L); rc == 0 && lua_next(L, at); lua_pop(L, 1)) {
         struct member m = {bytes_of(lua_tostring(L, -2), lua_rawlen(L, -2)), w->text.size};
-        put_string(w, m.name);
-        put(w, ":");
         rc = memchr(m.name.data, 0, m.name.size) ? error_set(w->e, "the name of a field cannot contain NUL")
-                                                 : put_value(w, lua_gettop(L), depth + 1);
+                                                 : put_string(w, m.name);
+        put(w, ":");
+        if (rc == 0) rc = put_value(w, lua_gettop(L), depth + 1);
         put(w, ",");
         m.size = w->text.size - m.start;
         ARRAY_ROOM(members, count, capacity);
@@ -152,12 +142,17 @@ static int put_object(struct output *w, int at, uint32_t depth) {
 static int put_table(struct output *w, int at, uint32_t depth) {
     lua_State *L = w->L;
     size_t names = 0, others = 0;
-    if (depth == (w->like_encode ? ENCODE_DEPTH_MAX : EXACT_JSON_DEPTH_MAX))
+    if (depth == (w->for_server ? SERVER_DEPTH_MAX : EXACT_JSON_DEPTH_MAX))
         return error_set(w->e, "lists and objects are nested more than %u levels deep", depth);
     for (lua_pushnil(L); lua_next(L, at); lua_pop(L, 1)) ++*(lua_type(L, -2) == LUA_TSTRING ? &names : &others);
-    bool is_object = !others && !has_metatable(L, at, w->array_type) &&
-                     (names || w->like_encode || has_metatable(L, at, w->object_type));
-    return is_object ? put_object(w, at, depth) : put_list(w, at, depth);
+    if (has_metatable(L, at, w->array_type)) return put_list(w, at, depth);
+    if (!others && (names || w->for_server || has_metatable(L, at, w->object_type))) return put_object(w, at, depth);
+
+    if (w->for_server && lua_rawlen(L, at) == 0)
+        return error_set(w->e, "a table that is not a list can only have strings as keys");
+    if (w->for_server && !lua_list_is_whole(L, at, lua_rawlen(L, at), NULL))
+        return error_set(w->e, "a list cannot have named fields or gaps; use json.null to fill a gap");
+    return put_list(w, at, depth);
 }
 
 static int put_value(struct output *w, int at, uint32_t depth) {
@@ -168,7 +163,7 @@ static int put_value(struct output *w, int at, uint32_t depth) {
     else if (type == LUA_TBOOLEAN)
         put(w, lua_toboolean(L, at) ? "true" : "false");
     else if (type == LUA_TSTRING)
-        put_string(w, bytes_of(lua_tostring(L, at), lua_rawlen(L, at)));
+        rc = put_string(w, bytes_of(lua_tostring(L, at), lua_rawlen(L, at)));
     else if (type == LUA_TNUMBER)
         rc = put_number(w, at);
     else if (type == LUA_TTABLE)
@@ -177,8 +172,9 @@ static int put_value(struct output *w, int at, uint32_t depth) {
         put(w, number_text(L, at));
     else
         rc = error_set(w->e, "a %s cannot be a value; use what JSON can hold", luaL_typename(L, at));
-    if (rc || w->text.size <= EXACT_JSON_BYTES_MAX) return rc;
-    return error_set(w->e, "the value is larger than %zu MiB as JSON", EXACT_JSON_BYTES_MAX >> 20);
+    size_t bytes_max = w->for_server ? SERVER_BYTES_MAX : EXACT_JSON_BYTES_MAX;
+    if (rc || w->text.size <= bytes_max) return rc;
+    return error_set(w->e, "the value is larger than %zu MiB as JSON", bytes_max >> 20);
 }
 
 static int push_text(lua_State *L) {
@@ -187,10 +183,10 @@ static int push_text(lua_State *L) {
     return 1;
 }
 
-int exact_json_write(lua_State *L, int at, bool like_encode, struct bytes *out, struct error *e) {
-    luaL_checkstack(L, 2 * ENCODE_DEPTH_MAX + 8, NULL);
-    struct output w = {L, metatable_named(L, JSON_ARRAY_TYPE), metatable_named(L, JSON_OBJECT_TYPE), like_encode,
-                       .e = e};
+int exact_json_write(lua_State *L, int at, enum json_rules rules, struct bytes *out, struct error *e) {
+    luaL_checkstack(L, 2 * SERVER_DEPTH_MAX + 8, NULL);
+    struct output w = {L, metatable_named(L, JSON_ARRAY_TYPE), metatable_named(L, JSON_OBJECT_TYPE),
+                       rules == JSON_FOR_SERVER, .e = e};
     int rc = put_value(&w, lua_absindex(L, at), 0);
     if (rc == 0) {
         lua_pushcfunction(L, push_text);

@@ -8,7 +8,6 @@
 #include <sys/param.h>
 
 #define NUMBER_TYPE "json.number"
-#define TEXT_BYTES_MAX 1000
 #define UNITS NUMBER_DIGITS_MAX /* the index of the digit before the point */
 #define DIGITS (2 * NUMBER_DIGITS_MAX)
 
@@ -189,10 +188,10 @@ static void push_numbers_by_text(lua_State *L) {
 }
 
 bool number_push(lua_State *L, struct bytes text) {
-    char copy[TEXT_BYTES_MAX + 1];
+    char copy[NUMBER_TEXT_BYTES_MAX + 1];
     struct fixed x;
     lua_Integer integer;
-    if (text.size == 0 || text.size > TEXT_BYTES_MAX) return false;
+    if (text.size == 0 || text.size > NUMBER_TEXT_BYTES_MAX) return false;
     memcpy(copy, text.data, text.size);
     copy[text.size] = 0;
     if (strlen(copy) < text.size || !fixed_parse(copy, &x)) return false;

@@ -8,6 +8,7 @@
 
 #define NUMBER_DIGITS_MAX 400 /* on each side of the point, once the exponent is applied; enough for any double */
 #define NUMBER_LIMIT_TEXT "at most 400 digits on each side of the point"
+#define NUMBER_TEXT_BYTES_MAX 1000
 #define FLOAT_TEXT_BYTES 32
 
 /* Pushes the number. Returns false and pushes nothing if the text is not a JSON number, or exceeds the limit. */

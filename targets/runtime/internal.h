@@ -266,7 +266,6 @@ int json_encode(lua_State *L);                /* implements json.encode(value), 
 void json_mark_array(lua_State *L);           /* makes the table on top of the stack a list, even if it is empty */
 int json_decode(lua_State *L);                /* implements json.decode(text) */
 bool is_decoding_error(lua_State *L, int at); /* whether the argument is what a decoder last returned after nil */
-bool is_json(struct bytes text);
 
 struct work { /* a call and its result */
     struct work *next;

@@ -100,7 +100,7 @@ static void result_take(lua_State *L, struct work *w) {
     int at = lua_gettop(L);
     if (is_users_own(w->call.f) && exact_json_is_needed(L, at, (struct lua_value_limits){LIST_SIZE_MAX, DEPTH_MAX})) {
         struct bytes text;
-        if (exact_json_write(L, at, false, &text, &e)) luaL_error(L, "%s", e.text);
+        if (exact_json_write(L, at, JSON_FOR_OPERATION, &text, &e)) luaL_error(L, "%s", e.text);
         text.data = arena_copy(&w->memory, text.data, text.size);
         w->result = (struct third_party_value){.kind = THIRD_PARTY_JSON, .string = text};
         lua_pop(L, 1);

@@ -386,7 +386,7 @@ static int encode_json(lua_State *L) {
     struct bytes text;
     struct error e;
     luaL_checkany(L, 1);
-    if (exact_json_write(L, 1, false, &text, &e)) return luaL_error(L, "json.encode: %s", e.text);
+    if (exact_json_write(L, 1, JSON_FOR_OPERATION, &text, &e)) return luaL_error(L, "json.encode: %s", e.text);
     lua_pushlstring(L, (const char *)text.data, text.size);
     return 1;
 }

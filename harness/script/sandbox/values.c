@@ -42,7 +42,7 @@ struct value any_value_from_lua(lua_State *L, int at, struct history *h, const c
     at = lua_absindex(L, at);
     if (!exact_json_is_needed(L, at, (struct lua_value_limits){LIST_ELEMENTS_MAX, VALUE_DEPTH_MAX}))
         return value_from_lua(L, at, h, what);
-    if (exact_json_write(L, at, false, &text, &e)) script_fail(L, "%s: %s", what, e.text);
+    if (exact_json_write(L, at, JSON_FOR_OPERATION, &text, &e)) script_fail(L, "%s: %s", what, e.text);
     struct value v = history_json(h, text);
     lua_pop(L, 1);
     return v;

@@ -14,6 +14,8 @@
 #include <strings.h>
 #include <sys/un.h>
 
+#include "base/json_scanner.h"
+
 #define HTTP_TYPE "http connection"
 #define METHOD_NAME_BYTES 32
 #define NO_TIME_LIMIT_S 1000000L
@@ -303,7 +305,7 @@ static void set_headers(struct http *h, const struct third_party_text *headers, 
         has_content_type = has_content_type || strcasecmp(header->name, "Content-Type") == 0;
         if (strcasecmp(header->name, "traceparent") == 0) traceparent = NULL;
     }
-    if (!has_content_type && is_json(body)) add_header(h, "Content-Type", "application/json");
+    if (!has_content_type && json_is_valid(body)) add_header(h, "Content-Type", "application/json");
     if (traceparent) add_header(h, "traceparent", traceparent);
 }
 
