@@ -13,8 +13,6 @@
 #define JSON_OBJECT_TYPE "json object"
 /* Creates these metatables. Pushes a new table `json` with the fields null, number, array and object. */
 void exact_json_open(lua_State *L);
-/* Marks the table on top of the stack as an object, if it could be mistaken for a list. */
-void exact_json_mark_object(lua_State *L);
 
 /* Whether the value at the absolute index is more than lua_value_read accepts within the limits. */
 bool exact_json_is_needed(lua_State *L, int at, struct lua_value_limits limits);

@@ -44,17 +44,17 @@ static bool read_array(struct parser *r, uint32_t depth) {
 static bool read_object(struct parser *r, uint32_t depth) {
     struct json *j = &r->json;
     lua_newtable(r->L);
-    if (!json_take(j, '}')) {
-        do {
-            if (!read_string(r)) return false;
-            if (!json_take(j, ':')) return json_expected(j, "':'");
-            if (!read_value(r, depth + 1)) return false;
-            lua_rawset(r->L, -3);
-        } while (json_take(j, ','));
-        if (!json_close(j, '}')) return false;
+    if (json_take(j, '}')) {
+        luaL_setmetatable(r->L, JSON_OBJECT_TYPE);
+        return true;
     }
-    exact_json_mark_object(r->L);
-    return true;
+    do {
+        if (!read_string(r)) return false;
+        if (!json_take(j, ':')) return json_expected(j, "':'");
+        if (!read_value(r, depth + 1)) return false;
+        lua_rawset(r->L, -3);
+    } while (json_take(j, ','));
+    return json_close(j, '}');
 }
 
 static bool read_number(struct parser *r) {
@@ -113,14 +113,6 @@ int exact_json_read(lua_State *L, struct bytes text, enum json_fractions fractio
 void exact_json_push(lua_State *L, struct bytes text) {
     struct error e;
     if (exact_json_read(L, text, JSON_FRACTIONS_EXACT, &e)) luaL_error(L, "%s", e.text);
-}
-
-void exact_json_mark_object(lua_State *L) {
-    int at = lua_gettop(L);
-    lua_pushnil(L);
-    bool is_ambiguous = !lua_next(L, at) || lua_getfield(L, at, "n") != LUA_TNIL; /* n may be the length of a list */
-    lua_settop(L, at);
-    if (is_ambiguous) luaL_setmetatable(L, JSON_OBJECT_TYPE);
 }
 
 static int mark_table(lua_State *L, const char *type) {

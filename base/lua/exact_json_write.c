@@ -35,6 +35,15 @@ static bool has_metatable(lua_State *L, int at, const void *table) {
     return same;
 }
 
+/* Whether a table that lua_value_read takes for a list is meant as an object: {} with the mark, or { n = 5 } without
+ * the mark of a list. */
+static bool is_object_like_list(lua_State *L, int at) {
+    if (lua_rawlen(L, at) > 0 || has_metatable(L, at, metatable_named(L, JSON_ARRAY_TYPE))) return false;
+    size_t keys = 0, names = 0;
+    for (lua_pushnil(L); lua_next(L, at); lua_pop(L, 1), keys++) names += lua_type(L, -2) == LUA_TSTRING;
+    return keys ? names == keys : has_metatable(L, at, metatable_named(L, JSON_OBJECT_TYPE));
+}
+
 /* `budget` ends the walk through tables that share their parts many times over. */
 static bool is_plain(lua_State *L, int at, uint32_t depth, struct lua_value_limits limits, size_t *budget) {
     struct lua_value v;
@@ -42,7 +51,7 @@ static bool is_plain(lua_State *L, int at, uint32_t depth, struct lua_value_limi
     if (*budget == 0 || lua_value_read(L, at, depth, limits, &v, &unused)) return false;
     --*budget;
     if (v.kind != LUA_VALUE_LIST) return true;
-    bool plain = lua_rawlen(L, at) > 0 || !has_metatable(L, at, metatable_named(L, JSON_OBJECT_TYPE));
+    bool plain = !is_object_like_list(L, at);
     for (size_t i = 0; plain && i < v.size; i++) {
         lua_rawgeti(L, at, (lua_Integer)i + 1);
         plain = is_plain(L, lua_gettop(L), depth + 1, limits, budget);

@@ -40,8 +40,9 @@ struct world_op { /* an operation for the target; its values belong to the calle
     /* The first node to ask, plus one; 0 lets the client choose. Without `anywhere`, the client leaves that node only
      * if it is redirected. */
     uint8_t through;
-    bool only;           /* the client asks only the node `through`, and follows no redirect */
-    uint64_t timeout_ns; /* 0: that of the configuration */
+    bool only;            /* the client asks only the node `through`, and follows no redirect */
+    uint64_t timeout_ns;  /* 0: that of the configuration */
+    bool replaces_recipe; /* the target has its own function for an operation of a workload, such as "dequeue" */
 };
 struct completion {
     uint32_t op, client;

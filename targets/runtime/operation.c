@@ -64,14 +64,20 @@ static bool is_whole_number(const char *text, size_t size, int64_t *number) {
     return snprintf(again, sizeof again, "%lld", (long long)*number) == (int)size && memcmp(again, text, size) == 0;
 }
 
-/* Copies a Lua value into the work's memory. Unless the pool keeps texts or the request had a THIRD_PARTY_JSON, a
- * string that is a whole number becomes that number. `at` is an absolute stack index; pass 0 as depth. */
+/* Many systems store only strings, so the number 5 that a workload has written comes back as "5". That can be undone
+ * while no request has had a string. An operation that the user has named gets no such help: its "5" may be an id. */
+static bool digits_are_numbers(const struct work *w) {
+    if (is_users_own(w->call.f) && !w->call.replaces_recipe) return false;
+    return !w->pool->texts && w->call.argument.kind != THIRD_PARTY_JSON;
+}
+
+/* Copies a Lua value into the work's memory. `at` is an absolute stack index; pass 0 as depth. */
 static int value_take(lua_State *L, int at, struct work *w, uint32_t depth, struct third_party_value *out,
                       struct error *e) {
     struct lua_value v;
     *out = (struct third_party_value){.kind = THIRD_PARTY_NIL};
     if (lua_value_read(L, at, depth, (struct lua_value_limits){LIST_SIZE_MAX, DEPTH_MAX}, &v, e)) return -1;
-    if (v.kind == LUA_VALUE_STRING && !w->pool->texts && w->call.argument.kind != THIRD_PARTY_JSON &&
+    if (v.kind == LUA_VALUE_STRING && digits_are_numbers(w) &&
         is_whole_number((const char *)v.string.data, v.string.size, &v.integer))
         v.kind = LUA_VALUE_INTEGER;
 

@@ -349,6 +349,7 @@ struct third_party_call {
     uint32_t node;                       /* the node to ask, 0-based */
     uint64_t timeout_ns;                 /* the limit for the whole call */
     char traceparent[TRACEPARENT_BYTES]; /* the header of its HTTP requests, or "" */
+    bool replaces_recipe;                /* `f` belongs to a workload, such as "dequeue" to `queue` */
     bool starts_program; /* in place of an operation: start the client program, and wait until it is ready */
     bool preconnects;    /* in place of an operation: connect to the node */
     bool is_step_probe;  /* `key` is a probe of a step, as JSON text */

@@ -95,9 +95,9 @@ bool is_for_one_node(const struct runner *r, uint32_t key) {
     return r->target->maelstrom_workloads && key == NO_STRING;
 }
 
-static void submit_op(struct runner *r, uint32_t client, uint32_t op, uint16_t f, uint32_t key, struct value argument) {
-    uint8_t node = r->loop.client[client].owner->submit(r, client, &(struct world_op){op, f, key, argument});
-    if (r->history->node[op] == NODE_NONE) r->history->node[op] = node;
+static void submit_op(struct runner *r, uint32_t client, struct world_op op) {
+    uint8_t node = r->loop.client[client].owner->submit(r, client, &op);
+    if (r->history->node[op.op] == NODE_NONE) r->history->node[op.op] = node;
 }
 
 static void trace_invocation(const struct runner *r, uint32_t op) {
@@ -129,7 +129,7 @@ static bool recipe_step(struct runner *r, uint32_t client, uint32_t op, const st
     if (g->ops->step(g, &c, client, step ? &answer : NULL, &next, &r->failure)) return loop_halt(r, HALT_SCRIPT);
     if (r->loop.abandons && next.kind != STEP_END)
         next = (struct gen_step){STEP_END, .answer = {OP_INFO, .error = history_intern(r->history, "abandoned")}};
-    if (next.kind == STEP_TRANSACTION) submit_op(r, client, op, OP_TXN, NO_STRING, next.argument);
+    if (next.kind == STEP_TRANSACTION) submit_op(r, client, (struct world_op){op, OP_TXN, NO_STRING, next.argument});
     if (next.kind == STEP_PAUSE) {
         r->loop.client[client].paused = op;
         r->world->ops->wake_at(r->world, c.now_ns + next.pause_ns, RECIPE_TAG | client);
@@ -162,7 +162,8 @@ static uint64_t latency_start_ns(const struct runner *r, const struct gen_op *g,
 }
 
 bool loop_fit_to_target(struct runner *r, struct gen_op *g) {
-    if (g->recipe && target_implements(r, g->f)) g->recipe = NULL;
+    g->replaces_recipe = g->recipe && target_implements(r, g->f);
+    if (g->replaces_recipe) g->recipe = NULL;
     uint16_t f = g->recipe ? OP_TXN : g->f;
     if (check_function(r, f, &r->failure) == 0) return true;
     if (f < OP_CUSTOM) r->loop.refused_operations = 1u << f; /* any other name may be misspelt */
@@ -179,7 +180,9 @@ static bool start_operation(struct runner *r, const struct request_owner *owner,
     if (world_is_traced(r->world)) trace_invocation(r, op);
     r->loop.client[g->client].owner = owner;
     r->loop.client[g->client].recipe = g->recipe;
-    if (!g->recipe) submit_op(r, g->client, op, g->f, g->key, g->argument);
+    if (!g->recipe)
+        submit_op(r, g->client,
+                  (struct world_op){op, g->f, g->key, g->argument, .replaces_recipe = g->replaces_recipe});
     stop_at_operation(r, op, false);
     return !g->recipe || recipe_step(r, g->client, op, NULL);
 }

@@ -1,6 +1,6 @@
 /* Serializes the states of a model. Equal states give equal bytes. Deserializing creates a new value each time, so a
  * step may modify its argument. A state is plain data: nil, booleans, numbers, strings, and tables of these without
- * metatables. The values of the table `json` count as plain data, but tables lose their marks. A table with the keys 1
+ * metatables. The values of the table `json` count as plain data, but only an empty object keeps its mark. A table with the keys 1
  * to n is written as a list, any other as pairs sorted by key. 1 and 1.0 are different states, because computations
  * with them differ. */
 #include "harness/script/checks/checks.h"
@@ -115,6 +115,14 @@ static bool pop_is_known_metatable(lua_State *L) {
     return is;
 }
 
+static bool is_marked_object(lua_State *L, int at) {
+    if (!lua_getmetatable(L, at)) return false;
+    luaL_getmetatable(L, JSON_OBJECT_TYPE);
+    bool is = lua_rawequal(L, -2, -1);
+    lua_pop(L, 2);
+    return is;
+}
+
 static void write_table(lua_State *L, int at, struct buffer *out, const char *what, int depth) {
     size_t pairs;
     if (depth == STATE_DEPTH_MAX) {
@@ -127,7 +135,7 @@ static void write_table(lua_State *L, int at, struct buffer *out, const char *wh
     }
     size_t count = list_length(L, at, &pairs);
     script_charge(L, pairs);
-    if (count == 0 && pairs > 0) {
+    if (count == 0 && (pairs > 0 || is_marked_object(L, at))) {
         write_map(L, at, pairs, out, what, depth);
         return;
     }
@@ -209,6 +217,7 @@ static void push_value(lua_State *L, struct reader *r) {
     }
     uint32_t count = read_u32(r);
     lua_createtable(L, 0, (int)count);
+    if (count == 0) luaL_setmetatable(L, JSON_OBJECT_TYPE);
     for (uint32_t i = 0; i < count; i++) {
         push_value(L, r);
         push_value(L, r);

@@ -396,9 +396,9 @@ static int encode_json(lua_State *L) {
  *| @arg value string|number -- the number, or its text as JSON writes it
  *| @example assert(json.number "0.1" + json.number "0.2" == json.number "0.3")
  *| @function json.object(fields?) -> table
- *| Marks a table as an object, and returns it. You need this only if the table is empty, or has only the field `n`.
+ *| Marks a table as an object, and returns it. You need this only if the table is empty.
  *| @arg fields table = {} -- the table to mark
- *| @example print(json.object { n = 5 }.n)
+ *| @example assert(json.encode(json.object()) == "{}")
  *| @function json.array(list?) -> table
  *| Marks a table as a list, and returns it. An empty table is a list even without the mark.
  *| @arg list table = {} -- the table to mark

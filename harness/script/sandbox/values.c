@@ -56,6 +56,12 @@ void text_to_lua(lua_State *L, const struct history *h, uint32_t id) {
         lua_pushlstring(L, (const char *)text.data, text.size);
 }
 
+static bool value_has_only_nil(const struct history *h, struct value list) {
+    for (uint32_t i = 0; i < list.size; i++)
+        if (h->pool[list.first + i].kind != VALUE_NIL) return false;
+    return true;
+}
+
 void value_to_lua(lua_State *L, const struct history *h, struct value v) {
     luaL_checkstack(L, 4, NULL);
     switch ((enum value_kind)v.kind) {
@@ -69,7 +75,9 @@ void value_to_lua(lua_State *L, const struct history *h, struct value v) {
             value_to_lua(L, h, h->pool[v.first + i]);
             lua_rawseti(L, -2, i + 1);
         }
-        if (ends_with_nil) set_integer(L, "n", v.size);
+        if (!ends_with_nil) return;
+        set_integer(L, "n", v.size);
+        if (value_has_only_nil(h, v)) luaL_setmetatable(L, JSON_ARRAY_TYPE); /* otherwise it is the object { n = 2 } */
         return;
     }
     case VALUE_NIL: break;

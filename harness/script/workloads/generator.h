@@ -27,6 +27,7 @@ struct gen_op {
     uint64_t intended_ns;     /* in an open loop, when the operation was due, even if no client was free then */
     struct generator *recipe; /* if not NULL, its `step` executes the operation in several steps (see below) */
     bool scheduled;           /* intended_ns does not depend on the system */
+    bool replaces_recipe;     /* as in struct world_op */
 };
 /* A recipe implements an operation that the target does not have, such as acquiring a lock, as a sequence of
  * transactions. The history contains only the operation. */

@@ -202,7 +202,7 @@ static const char *put_json(struct buffer *out, const char *at) {
     }
 
     bool is_object = *at++ == '{';
-    buffer_printf(out, is_object && (*at == '}' || strncmp(at, "\"n\":", 4) == 0) ? "json.object {" : "{");
+    buffer_printf(out, is_object && *at == '}' ? "json.object {" : "{");
     while (*at != ']' && *at != '}') {
         if (*at == ',') buffer_append(out, at++, 1);
         buffer_printf(out, is_object ? " [" : " ");
@@ -232,7 +232,9 @@ static void put_value(struct buffer *out, const char *before, const struct histo
         put_json(out, history_text(h, v.string));
     }
     if (v.kind != VALUE_LIST) return;
-    buffer_printf(out, "%s{", before);
+    bool has_only_nil = v.size > 0; /* without a mark, that would be the object { n = 2 } */
+    for (uint32_t i = 0; i < v.size; i++) has_only_nil &= h->pool[v.first + i].kind == VALUE_NIL;
+    buffer_printf(out, "%s%s{", before, has_only_nil ? "json.array " : "");
     for (uint32_t i = 0; i < v.size; i++) put_value(out, i ? ", " : " ", h, h->pool[v.first + i], numbers);
     if (v.size && h->pool[v.first + v.size - 1].kind == VALUE_NIL) buffer_printf(out, ", n = %u", v.size);
     buffer_printf(out, " }");

@@ -218,7 +218,8 @@ static struct third_party_call call_of(const struct history *h, const struct wor
     return (struct third_party_call){.f = history_function_name(h, op->f),
                                      .key = history_text(h, op->key),
                                      .key_size = history_text_bytes(h, op->key).size,
-                                     .argument = to_third_party(h, op->argument, a)};
+                                     .argument = to_third_party(h, op->argument, a),
+                                     .replaces_recipe = op->replaces_recipe};
 }
 
 /* `open` need not connect, and with HTTP it never does. So the client repeats a read, if the workload has one. */
