@@ -232,7 +232,7 @@ bool json_next_token(struct bytes *rest, struct json_token *out) {
     return true;
 }
 
-static int depth_change(struct json_token t) {
+int json_depth_change(struct json_token t) {
     return (*t.text.data == '{' || *t.text.data == '[') - (*t.text.data == '}' || *t.text.data == ']');
 }
 
@@ -242,7 +242,7 @@ static struct bytes value_after_name(struct bytes rest) {
     struct json_token t;
     for (int64_t depth = 0; json_next_token(&rest, &t);) {
         uint8_t first = *t.text.data;
-        if ((depth += depth_change(t)) < 0 || (depth == 0 && first == ',')) break;
+        if ((depth += json_depth_change(t)) < 0 || (depth == 0 && first == ',')) break;
         if (first <= ' ' || first == ':') continue;
         if (!value.data) value.data = t.text.data;
         value.size = (size_t)(rest.data - value.data);
@@ -252,7 +252,7 @@ static struct bytes value_after_name(struct bytes rest) {
 
 struct bytes json_field_text(struct bytes object, const char *name) {
     struct json_token t;
-    for (int64_t depth = 0; json_next_token(&object, &t); depth += depth_change(t))
+    for (int64_t depth = 0; json_next_token(&object, &t); depth += json_depth_change(t))
         if (depth == 1 && t.kind == JSON_TOKEN_NAME &&
             bytes_equal(bytes_of(t.text.data + 1, t.text.size - 2), bytes_str(name)))
             return value_after_name(object);

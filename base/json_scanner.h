@@ -47,6 +47,7 @@ struct json_token {
 };
 /* Removes the first token from `rest`. Returns false if nothing is left. */
 bool json_next_token(struct bytes *rest, struct json_token *out);
+int json_depth_change(struct json_token t); /* 1 for an opening bracket, -1 for a closing one, and otherwise 0 */
 /* Returns the text of the value of a field of the outermost object, or no bytes. The name must need no escapes. */
 struct bytes json_field_text(struct bytes object, const char *name);
 

@@ -36,6 +36,7 @@
 #include "base/notes.h"
 #include "checkers/model_options.h"
 #include "history/diagnosis.h"
+#include "history/formats/import.h"
 #include "history/history.h"
 
 enum verdict { VERDICT_VALID, VERDICT_UNKNOWN, VERDICT_INVALID }; /* from best to worst */
@@ -349,6 +350,7 @@ struct remedies;
 const struct remedies *library_remedies(const struct harrow_result *r);
 /* The following imports keep the text of each record (history/formats/origin.h). */
 void library_keep_records(struct harrow_history *h);
+void library_set_purpose(struct harrow_history *h, enum import_purpose purpose); /* of the following imports */
 struct history_file *library_file(const struct harrow_history *h); /* of the last import, even a failed one; or NULL */
 /* Like harrow_history_import_file. It takes over the file. */
 int library_import(struct harrow_history *h, struct history_file *file, const char *format_name);

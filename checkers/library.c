@@ -15,6 +15,7 @@ struct harrow_history {
     bool imported;
     struct field_map *fields; /* NULL if there are no rules */
     bool keeps_records;
+    enum import_purpose purpose;
     struct history_file *file;  /* of the last import */
     enum history_format format; /* that was asked for */
     struct map64 process_state; /* of operations recorded by hand: process -> PROCESS_... or 1 + its open operation */
@@ -98,7 +99,7 @@ int library_import(harrow_history *h, struct history_file *file, const char *for
     history_file_free(h->file);
     h->file = file;
     if (format_of(h, format_name, &h->format)) return -1;
-    const struct import_options o = {h->format, h->fields, h->keeps_records};
+    const struct import_options o = {h->format, h->fields, h->keeps_records, h->purpose};
     return imported(h, history_file_import(file, &o, h->columns, &h->import, &h->error));
 }
 
@@ -118,6 +119,10 @@ int harrow_history_field(harrow_history *h, const char *rule) {
 
 void library_keep_records(harrow_history *h) {
     h->keeps_records = true;
+}
+
+void library_set_purpose(harrow_history *h, enum import_purpose purpose) {
+    h->purpose = purpose;
 }
 
 struct history_file *library_file(const harrow_history *h) {
@@ -326,7 +331,8 @@ static struct history *load_reading(void *context, const struct field_map *field
                                     struct error *e) {
     struct rereading *r = context;
     harrow_history *h = harrow_history_new();
-    const struct import_options o = {r->first->format, fields, keeps_records || r->first->keeps_records};
+    const struct import_options o = {r->first->format, fields, keeps_records || r->first->keeps_records,
+                                     r->first->purpose};
     h->imported = true;
     if (history_file_import(r->first->file, &o, h->columns, &h->import, e) ||
         (r->steps->adapt && r->steps->adapt(r->steps->context, h, e))) {

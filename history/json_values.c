@@ -52,10 +52,18 @@ static bool number_value(struct json *j, struct value_builder *b, struct value *
     bool negative;
     uint64_t magnitude;
     struct bytes text;
-    struct decimal ignored;
-    if (!read_short_integer(j, &negative, &magnitude))
-        return other_number(j, &text, &ignored) && json_number(b->h, text, out);
-    *out = VALUE_OF_INT((int64_t)(negative ? 0 - magnitude : magnitude));
+    struct decimal d;
+    if (read_short_integer(j, &negative, &magnitude)) {
+        *out = VALUE_OF_INT((int64_t)(negative ? 0 - magnitude : magnitude));
+        return true;
+    }
+    if (!other_number(j, &text, &d)) return false;
+    if (!b->is_exact) return json_number(b->h, text, out);
+
+    int64_t integer;
+    bool is_integer = !memchr(text.data, '.', text.size) && !memchr(text.data, 'e', text.size) &&
+                      !memchr(text.data, 'E', text.size) && decimal_integer(&d, &integer);
+    *out = is_integer ? VALUE_OF_INT(integer) : history_json(b->h, text);
     return true;
 }
 
@@ -89,10 +97,10 @@ static bool is_integer(struct bytes text, struct value *out) {
     return true;
 }
 
-/* Of a field in an object; one that is an integer is meant as such. */
+/* Of a field in an object. For built-in models, one that is an integer is meant as such. */
 static bool name_value(struct json *j, struct value_builder *b, struct value *out) {
     struct bytes name;
-    return json_name(j, &name) && (is_integer(name, out) || json_intern(j, b, name, out));
+    return json_name(j, &name) && ((!b->is_exact && is_integer(name, out)) || json_intern(j, b, name, out));
 }
 
 /* Long lists mostly consist of integers, which need no recursion. False: something else comes. */
@@ -104,22 +112,100 @@ static bool push_integer(struct json *j, struct value_builder *b) {
     return true;
 }
 
-/* An object becomes what a map in EDN does: a list of [key value] in ascending order. */
+#define NAME_DIGITS_BYTES 24
+
+static struct bytes name_of_pair(const struct history *h, struct value pair, char digits[static NAME_DIGITS_BYTES]) {
+    struct value key = h->pool[pair.first];
+    if (key.kind == VALUE_STRING) return history_text_bytes(h, key.string);
+    return bytes_of(digits, (size_t)snprintf(digits, NAME_DIGITS_BYTES, "%lld", (long long)key.integer));
+}
+
+static int order_names(const struct history *h, struct value a, struct value b) {
+    char a_digits[NAME_DIGITS_BYTES], b_digits[NAME_DIGITS_BYTES];
+    return text_order(name_of_pair(h, a, a_digits), name_of_pair(h, b, b_digits));
+}
+
+/* A name that is repeated keeps its order, because most readers take the last one. */
+static int order_pairs(const void *a, const void *b, void *history) {
+    const struct value *x = a, *y = b;
+    int order = order_names(history, *x, *y);
+    return order ? order : (x->first > y->first) - (x->first < y->first);
+}
+
+/* Returns false if the pairs cannot be the fields of an object. */
+static bool sort_by_name(struct history *h, struct value *pairs, uint32_t count) {
+    for (uint32_t i = 0; i < count; i++)
+        if (!value_is_scalar(h->pool[pairs[i].first])) return false;
+    qsort_r(pairs, count, sizeof *pairs, order_pairs, h);
+    for (uint32_t i = 1; i < count; i++)
+        if (h->pool[pairs[i - 1].first].kind != h->pool[pairs[i].first].kind && !order_names(h, pairs[i - 1], pairs[i]))
+            return false;
+    return true;
+}
+
+struct value json_object_of_pairs(struct history *h, struct value pairs, uint32_t pool_count) {
+    struct buffer text = {0};
+    char digits[NAME_DIGITS_BYTES];
+    if (pairs.size == 0 || sort_by_name(h, h->pool + pairs.first, pairs.size)) {
+        buffer_append(&text, "{", 1);
+        for (uint32_t i = 0; i < pairs.size; i++) {
+            struct value pair = h->pool[pairs.first + i];
+            if (i) buffer_append(&text, ",", 1);
+            json_print_string(name_of_pair(h, pair, digits), &text);
+            buffer_append(&text, ":", 1);
+            history_value_print(h, h->pool[pair.first + 1], &text);
+        }
+        buffer_append(&text, "}", 1);
+    } else {
+        history_value_print(h, pairs, &text);
+    }
+    h->pool_count = pool_count;
+    struct value object = history_json(h, bytes_of(text.data, text.size));
+    buffer_free(&text);
+    return object;
+}
+
+static bool contains_json(const struct history *h, struct value v) {
+    for (uint32_t i = 0; v.kind == VALUE_LIST && i < v.size; i++)
+        if (contains_json(h, h->pool[v.first + i])) return true;
+    return v.kind == VALUE_JSON;
+}
+
+struct value json_joined(struct history *h, struct value v) {
+    if (v.kind != VALUE_LIST || !contains_json(h, v)) return v;
+    struct buffer text = {0};
+    history_value_print(h, v, &text);
+    v = history_json(h, bytes_of(text.data, text.size));
+    buffer_free(&text);
+    return v;
+}
+
+/* An object is first read as a list of [key value], like a map in EDN. */
 static bool list_value(struct json *j, struct value_builder *b, uint32_t depth, bool object, struct value *out) {
     char close = object ? '}' : ']';
     size_t base = b->stack_count;
-    if (depth + object >= VALUE_DEPTH_MAX) return json_fail(j, "nested more than %u levels deep", VALUE_DEPTH_MAX);
+    uint32_t pool_count = b->h->pool_count, inner = json_inner_depth(b, depth, object);
+    if (inner > VALUE_DEPTH_MAX) return json_fail(j, "nested more than %u levels deep", VALUE_DEPTH_MAX);
     if (!json_take(j, close)) {
         do {
             if (!object && push_integer(j, b)) continue;
             struct value pair[2];
             if (object && !name_value(j, b, &pair[0])) return false;
-            if (!value_in(j, b, depth + 1 + object, &pair[1])) return false;
+            if (!value_in(j, b, inner, &pair[1])) return false;
             json_push(b, object ? history_pair(b->h, pair[0], pair[1]) : pair[1]);
         } while (json_has_next(j, (uint8_t)close));
         if (!json_close(j, close)) return false;
     }
-    return json_pop_list(j, b, base, object, out);
+    if (!json_pop_list(j, b, base, object && !b->is_exact, out)) return false;
+    if (object && b->is_exact) *out = json_object_of_pairs(b->h, *out, pool_count);
+    return true;
+}
+
+static bool boolean_value(struct json *j, struct value_builder *b, const char *word, struct value *out) {
+    if (!json_word(j, word)) return false;
+    if (!b->is_exact) return json_intern(j, b, bytes_str(word), out);
+    *out = history_json(b->h, bytes_str(word));
+    return true;
 }
 
 static bool value_in(struct json *j, struct value_builder *b, uint32_t depth, struct value *out) {
@@ -131,9 +217,8 @@ static bool value_in(struct json *j, struct value_builder *b, uint32_t depth, st
     case '[':
     case '{': return list_value(j, b, depth, *j->at++ == '{', out);
     case 'n': *out = VALUE_OF_NIL; return json_word(j, "null");
-    /* As in EDN, "true" is what a history can hold of it. */
-    case 't': return json_word(j, "true") && json_intern(j, b, bytes_str("true"), out);
-    case 'f': return json_word(j, "false") && json_intern(j, b, bytes_str("false"), out);
+    case 't': return boolean_value(j, b, "true", out);
+    case 'f': return boolean_value(j, b, "false", out);
     default: return number_value(j, b, out);
     }
 }
@@ -143,7 +228,7 @@ bool json_value(struct json *j, struct value_builder *b, struct value *out) {
     return value_in(j, b, 0, out);
 }
 
-/* Whether json_value would change the token. */
+/* Whether the token needs a VALUE_JSON. */
 static bool is_changed(struct json_token t) {
     struct decimal d;
     int64_t integer;

@@ -172,7 +172,13 @@ static int load_run_folder(struct cli *c, struct check_state *k, struct error *e
     return rundb_load(k->rundb, k->info.run, library_history(k->history), e);
 }
 
-static int prepare_import(const struct cli *c, harrow_history *h, struct error *e) {
+static bool is_lua_file(const char *model) {
+    size_t size = model ? strlen(model) : 0;
+    return size > 4 && strcmp(model + size - 4, ".lua") == 0;
+}
+
+static int prepare_import(const struct cli *c, harrow_history *h, enum import_purpose purpose, struct error *e) {
+    library_set_purpose(h, purpose);
     if (c->given[OPTION_MAP]) library_keep_records(h);
     for (size_t i = 0; i < c->fields_count; i++)
         if (harrow_history_field(h, c->fields[i])) return error_set(e, "%s", harrow_history_error(h));
@@ -188,12 +194,12 @@ static int load_files(const struct cli *c, struct check_state *k, struct error *
 }
 
 /* Loads what the arguments name: files, standard input, the history in a folder, or else a stored run. */
-static int load_input(struct cli *c, struct check_state *k, struct error *e) {
+static int load_input(struct cli *c, struct check_state *k, enum import_purpose purpose, struct error *e) {
     const char *path = c->arguments[0];
     bool standard_input = strcmp(path, "-") == 0;
     progress_show("reading the history");
     k->history = harrow_history_new();
-    if (prepare_import(c, k->history, e)) return -1;
+    if (prepare_import(c, k->history, purpose, e)) return -1;
     if (c->arguments_count > 1) {
         k->name = xstrdup(path);
         return load_files(c, k, e);
@@ -212,11 +218,6 @@ static int load_input(struct cli *c, struct check_state *k, struct error *e) {
                          "name the history file itself",
                          path);
     return load_files(c, k, e);
-}
-
-static bool is_lua_file(const char *model) {
-    size_t size = model ? strlen(model) : 0;
-    return size > 4 && strcmp(model + size - 4, ".lua") == 0;
 }
 
 /* The user's own model or check gets the names and values of the file. */
@@ -588,7 +589,8 @@ int command_check(struct cli *c) {
                                      c->given[OPTION_INITIAL] || c->given[OPTION_ORDER] || c->given[OPTION_MEMORY]))
         return cli_usage(c, "--program cannot be combined with --model, --consistency, --initial, --order or --memory");
     if (html && result_check_writable(html, &e)) return cli_fail(status, c, &e);
-    if (load_input(c, &k, &e) || !(r = check_history(c, &k, &e))) {
+    bool is_own = c->given[OPTION_PROGRAM] || is_lua_file(c->given[OPTION_MODEL]);
+    if (load_input(c, &k, is_own ? IMPORT_FOR_USER : IMPORT_FOR_MODELS, &e) || !(r = check_history(c, &k, &e))) {
         cli_fail(status, c, &e);
         if (k.needs_form) print_field_form(c, k.history, stderr);
     } else {
@@ -627,7 +629,9 @@ int command_convert(struct cli *c) {
     enum history_format to = (enum history_format)cli_number(c, OPTION_TO, FORMAT_JSONL);
     const char *output = c->given[OPTION_OUTPUT];
     int status = EXIT_VALID;
-    if ((output && result_check_writable(output, &e)) || load_input(c, &k, &e) ||
+    /* A map that was written for `check` with a built-in model must get the same values here. */
+    enum import_purpose purpose = c->given[OPTION_MAP] ? IMPORT_FOR_MODELS : IMPORT_FOR_EXPORT;
+    if ((output && result_check_writable(output, &e)) || load_input(c, &k, purpose, &e) ||
         apply_renamings(c, k.name, library_history(k.history), &e)) {
         status = cli_fail(EXIT_USAGE, c, &e);
         if (k.needs_form) print_field_form(c, k.history, stderr);

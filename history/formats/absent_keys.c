@@ -5,7 +5,7 @@
 
 bool value_is_word_of(const struct history *h, struct value v, const struct field_rule *rule) {
     char digits[24] = "";
-    if (!value_is_scalar(v)) return false;
+    if (v.kind == VALUE_NIL || v.kind == VALUE_LIST) return false;
     if (v.kind == VALUE_INT) snprintf(digits, sizeof digits, "%lld", (long long)v.integer);
     struct bytes word = v.kind == VALUE_INT ? bytes_str(digits) : history_text_bytes(h, v.string);
     return field_name_is(word, rule->source + (*rule->source == ':'));

@@ -8,7 +8,7 @@
 #include "history/formats/import_internal.h"
 
 static bool is_boolean(const struct history *h, struct value v) {
-    return history_value_is(h, v, "true") || history_value_is(h, v, "false");
+    return events_is_boolean(h, v, "true") || events_is_boolean(h, v, "false");
 }
 
 /* Whether `completed` is the invoked value with its blanks filled in, as [nil 3] and [7 3]. */
@@ -26,9 +26,11 @@ enum meaning { MEANS_ARGUMENT, MEANS_REPLY, MEANS_EITHER };
 static enum meaning meaning_of(const struct history *h, uint32_t op) {
     struct value completed = h->result[op], argument = h->argument[op];
     if (h->f[op] == OP_DELETE || (h->f[op] == OP_CAS && completed.kind != VALUE_LIST)) return MEANS_REPLY;
+    bool is_users_own = h->origin->purpose == IMPORT_FOR_USER && h->f[op] >= OP_CUSTOM;
+    if (is_users_own && argument.kind != VALUE_NIL) return MEANS_REPLY; /* so the check gets both values */
     if (fills_in(h, argument, completed)) return MEANS_ARGUMENT;
     if (completed.kind != argument.kind || is_boolean(h, completed) != is_boolean(h, argument)) return MEANS_REPLY;
-    return completed.kind == VALUE_LIST && h->origin->known_tool ? MEANS_ARGUMENT : MEANS_EITHER;
+    return !value_is_scalar(completed) && h->origin->known_tool ? MEANS_ARGUMENT : MEANS_EITHER;
 }
 
 enum { WAS_READ = 1, WAS_INVOKED = 2, WAS_COMPLETED = 4 };

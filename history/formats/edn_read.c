@@ -75,8 +75,9 @@ static bool read_key(struct events *ev, struct line *l) {
     struct value key;
     if (!line_value(ev, l, FIELD_KEY, &key)) return false;
     if (key.kind == VALUE_NIL) return true;
-    if (key.kind == VALUE_LIST) return json_fail(&ev->json, ":key must be a name, a string or an integer");
-    if (key.kind == VALUE_STRING) {
+    if (key.kind == VALUE_LIST || *l->raw[FIELD_KEY].data == '{')
+        return json_fail(&ev->json, ":key must be a name, a string or an integer");
+    if (key.kind != VALUE_INT) {
         l->event.key = history_text_bytes(ev->h, key.string);
     } else {
         int size = snprintf(l->key_digits, sizeof l->key_digits, "%lld", (long long)key.integer);
@@ -356,5 +357,5 @@ int edn_read(struct text *t, const struct import_options *o, struct history *h, 
     events_free(&in->events);
     free(in->kinds.of);
     free(in);
-    return rc || !store ? rc : split_appended_strings(h, t->name, e);
+    return rc || !store || o->purpose == IMPORT_FOR_USER ? rc : split_appended_strings(h, t->name, e);
 }

@@ -1,5 +1,5 @@
 /* The EDN scanner (syntax_internal.h): linear in the text, recursion bounded by VALUE_DEPTH_MAX. Skipping and reading
- * use the same walk, so a form that could be skipped can also be read. */
+ * use the same walk. */
 #include "history/formats/import_internal.h"
 
 #define KINDS_FIRST 256u
@@ -208,6 +208,23 @@ static bool other_number(struct walk *w, struct bytes text, struct value *out) {
     return out->kind == VALUE_INT || claim_kind(w, out->string, KIND_OTHER);
 }
 
+/* Returns the text of a boolean or a number in JSON, or no bytes. */
+static struct bytes atom_as_json(struct bytes text) {
+    if (bytes_equal(text, bytes_str("true")) || bytes_equal(text, bytes_str("false"))) return text;
+    if (!begins_number(text)) return (struct bytes){0};
+    if (text.data[0] == '+') text = bytes_of(text.data + 1, text.size - 1);
+    if (text.data[text.size - 1] == 'N' || text.data[text.size - 1] == 'M') text.size--;
+    struct json_token t;
+    return json_next_token(&text, &t) && t.kind == JSON_TOKEN_NUMBER && !text.size ? t.text : (struct bytes){0};
+}
+
+/* Returns false unless the builder is exact, and JSON has this atom. */
+static bool exact_atom(struct walk *w, struct bytes text, struct value *out) {
+    struct bytes json = w->kinds && w->b->is_exact ? atom_as_json(text) : (struct bytes){0};
+    if (json.size) *out = history_json(w->b->h, json);
+    return json.size > 0;
+}
+
 /* A keyword, number or symbol. */
 static bool atom(struct walk *w, bool name, struct value *out) {
     struct json *j = w->j;
@@ -221,7 +238,7 @@ static bool atom(struct walk *w, bool name, struct value *out) {
     }
     if (begins_number(text)) {
         if (!w->kinds) return true;
-        if (!integer_of(text, &integer)) return other_number(w, text, out);
+        if (!integer_of(text, &integer)) return exact_atom(w, text, out) || other_number(w, text, out);
         *out = VALUE_OF_INT(integer);
         return true;
     }
@@ -232,14 +249,17 @@ static bool atom(struct walk *w, bool name, struct value *out) {
     if (w->kinds && bytes_equal(text, bytes_str("...")))
         return json_fail(j, "Clojure left out elements here (...); write the history with *print-length* set to nil");
     if (strchr("`~@%", text.data[0])) return json_fail(j, "found '%c' where a value was expected", text.data[0]);
-    return text_value(w, text, KIND_OTHER, out);
+    return exact_atom(w, text, out) || text_value(w, text, KIND_OTHER, out);
 }
 
 /* Behind the opening bracket. A map's elements are its keys and values in turn. */
 static bool elements(struct walk *w, uint32_t depth, uint8_t close, bool map, bool sorted, struct value *out) {
     struct json *j = w->j;
     size_t bottom = w->kinds ? w->b->stack_count : 0;
-    if (depth + map >= VALUE_DEPTH_MAX) return json_fail(j, "nested more than %u levels deep", VALUE_DEPTH_MAX);
+    bool is_object = map && w->kinds && w->b->is_exact;
+    uint32_t pool_count = is_object ? w->b->h->pool_count : 0,
+             inner = w->kinds ? json_inner_depth(w->b, depth, map) : depth + 1;
+    if (inner > VALUE_DEPTH_MAX) return json_fail(j, "nested more than %u levels deep", VALUE_DEPTH_MAX);
     for (uint64_t count = 0;; count++) {
         struct value element = VALUE_OF_NIL;
         if (!space_in(j, depth)) return false;
@@ -249,14 +269,16 @@ static bool elements(struct walk *w, uint32_t depth, uint8_t close, bool map, bo
             break;
         }
         bool name = count == 0 && depth > 0 && !map && !sorted;
-        if (!form(w, depth + 1 + map, name, &element)) return false;
+        if (!form(w, inner, name, &element)) return false;
         if (!w->kinds) continue;
         json_push(w->b, element);
         if (map && count % 2 && !json_pop_list(j, w->b, w->b->stack_count - 2, false, &element)) return false;
         if (map && count % 2) json_push(w->b, element);
     }
     j->at++;
-    return w->kinds ? json_pop_list(j, w->b, bottom, map || sorted, out) : true;
+    if (w->kinds && !json_pop_list(j, w->b, bottom, map || sorted, out)) return false;
+    if (is_object) *out = json_object_of_pairs(w->b->h, *out, pool_count);
+    return true;
 }
 
 /* Behind a '#': sets, tags, regular expressions, ##Inf. */

@@ -18,6 +18,8 @@ void events_start(struct events *ev, struct history *h, const struct import_opti
     history_clear(h);
 
     h->origin = xcalloc(1, sizeof *h->origin);
+    h->origin->purpose = o->purpose;
+    ev->values.is_exact = o->purpose != IMPORT_FOR_MODELS;
     if (o->fields) h->origin->fields = *o->fields;
     const struct field_map *m = &h->origin->fields;
     ev->clock = !field_map_has(m, RULE_ORDER)           ? clock

@@ -18,6 +18,14 @@ bool events_is_log_answer(const struct history *h, struct value v) {
     return strcmp(history_text(h, name.string), "send") == 0 || strcmp(history_text(h, name.string), "poll") == 0;
 }
 
+static bool keeps_values(const struct history *h) {
+    return h->origin && h->origin->purpose != IMPORT_FOR_MODELS;
+}
+
+bool events_is_boolean(const struct history *h, struct value v, const char *word) {
+    return v.kind == (keeps_values(h) ? VALUE_JSON : VALUE_STRING) && strcmp(history_text(h, v.string), word) == 0;
+}
+
 static bool is_pair(const struct history *h, struct value v) {
     return v.kind == VALUE_LIST && v.size == 2 && value_is_scalar(h->pool[v.first]);
 }
@@ -208,7 +216,7 @@ static bool cas_has_failed(const struct history *h, uint32_t op, bool answers_ar
     struct value pair = h->argument[op], answer = h->result[op];
     bool is_pair = pair.kind == VALUE_LIST && pair.size == 2;
     if (is_pair && history_value_equal(h, answer, h->pool[pair.first])) return false;
-    if (!answers_are_found) return history_value_is(h, answer, "false");
+    if (!answers_are_found) return events_is_boolean(h, answer, "false");
     return is_pair && h->origin->ops[op].has_result && !history_value_equal(h, answer, pair);
 }
 
@@ -242,6 +250,15 @@ static void finish_origin(struct events *ev) {
     report_unmatched_words(ev->h);
 }
 
+/* Until now, a list could have a VALUE_JSON as an element, so that [key value] could be split. */
+static void join_json(struct history *h) {
+    for (uint32_t op = 0; op < h->count; op++) {
+        h->argument[op] = json_joined(h, h->argument[op]);
+        h->result[op] = json_joined(h, h->result[op]);
+        if (h->overridden) h->overridden[op] = json_joined(h, h->overridden[op]);
+    }
+}
+
 bool events_finish(struct events *ev, bool keyed) {
     struct history *h = ev->h;
     h->untimed |= ev->marked_untimed;
@@ -254,7 +271,7 @@ bool events_finish(struct events *ev, bool keyed) {
     if (h->origin) resolve_maelstrom_absence(h);
     fail_refused_cas(h);
     for (uint32_t op = 0; op < h->count; op++) {
-        if (h->f[op] == OP_TXN) {
+        if (h->f[op] == OP_TXN && !keeps_values(h)) {
             drop_colons(h, h->argument[op]);
             drop_colons(h, h->result[op]);
         }
@@ -263,6 +280,7 @@ bool events_finish(struct events *ev, bool keyed) {
             h->error_kind[op] =
                 (uint8_t)history_error_kind(h, h->f[op], h->argument[op], h->status[op], history_text(h, h->error[op]));
     }
-    if (values_have_versions(h)) settle_versions(h);
+    if (!keeps_values(h) && values_have_versions(h)) settle_versions(h);
+    if (keeps_values(h) && h->has_json) join_json(h);
     return true;
 }

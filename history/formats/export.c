@@ -86,9 +86,43 @@ static void put_node(struct exporter *x, uint8_t node) {
     put_text(x, "node", bytes_str(name));
 }
 
+/* Whether a name in quotes is an integer, as in {"1": 5}. An import for built-in models takes it for that number. */
+static bool is_integer_name(struct bytes name) {
+    char *digits = xformat("%.*s", (int)name.size - 2, name.data + 1),
+         *again = xformat("%lld", strtoll(digits, NULL, 10));
+    bool is_integer = strcmp(digits, again) == 0;
+    free(digits);
+    free(again);
+    return is_integer;
+}
+
+/* Strings, numbers, booleans and brackets are the same in both notations. */
+static void edn_print_json(struct bytes json, uint32_t depth, struct buffer *b) {
+    struct json_token t;
+    for (uint8_t before = 0; json_next_token(&json, &t); before = *t.text.data) {
+        uint8_t first = *t.text.data;
+        struct bytes inside = first == '"' ? bytes_of(t.text.data + 1, t.text.size - 2) : t.text;
+        depth += (uint32_t)json_depth_change(t);
+        if (first == 'n') {
+            put(b, "nil");
+            json = bytes_of(json.data + strlen("ull"), json.size - strlen("ull"));
+        } else if (first == ':' || first == ',') {
+            put(b, " ");
+        } else if (t.kind == JSON_TOKEN_NAME && is_integer_name(t.text)) {
+            buffer_append(b, inside.data, inside.size);
+        } else if (first == '"' && before == '[' && depth > 1 && is_keyword(inside)) { /* [:append 1 2] */
+            buffer_printf(b, ":%.*s", (int)inside.size, inside.data);
+        } else {
+            buffer_append(b, t.text.data, t.text.size);
+        }
+    }
+}
+
 static void edn_print(const struct exporter *x, struct value v, uint32_t depth, struct buffer *b) {
     if (v.kind == VALUE_NIL) {
         put(b, "nil");
+    } else if (v.kind == VALUE_JSON) {
+        edn_print_json(history_text_bytes(x->h, v.string), depth, b);
     } else if (v.kind != VALUE_LIST) {
         history_value_print(x->h, v, b);
     } else {
@@ -105,23 +139,10 @@ static void edn_print(const struct exporter *x, struct value v, uint32_t depth, 
     }
 }
 
-static bool has_json(const struct history *h, uint32_t op) {
-    return h->has_json && (h->argument[op].kind == VALUE_JSON || h->result[op].kind == VALUE_JSON);
-}
-
-/* An import makes lists and strings of objects, booleans and fractions, unless their line has the mark exact_json. In
- * EDN, the values of such a line are strings of JSON text. */
 static void put_value(struct exporter *x, const char *name, uint32_t op, struct value v) {
     struct buffer *b = &x->text;
     uint32_t key = x->h->key[op];
     put_name(x, name);
-    if (x->edn && has_json(x->h, op)) {
-        struct buffer json = {0};
-        history_value_print(x->h, v, &json);
-        json_print_string(bytes_of(json.data, json.size), b);
-        buffer_free(&json);
-        return;
-    }
     if (!x->edn) {
         history_value_print(x->h, v, b);
         return;
@@ -143,7 +164,6 @@ static void put_operation(struct exporter *x, uint32_t op, const char *type, str
     put_word(x, "f", bytes_str(history_function_name(h, h->f[op])));
     if (h->key[op] != NO_STRING && !x->keyed) put_text(x, "key", history_text_bytes(h, h->key[op]));
     put_value(x, "value", op, value);
-    if (has_json(h, op)) put_true(x, "exact_json");
 }
 
 static void put_invocation(struct exporter *x, uint32_t op) {
@@ -303,6 +323,9 @@ int history_export_short(const struct history *h, const struct run_models *model
 
 static bool is_deep(const struct history *h, struct value v, uint32_t depth) {
     bool deep = depth == VALUE_DEPTH_MAX;
+    struct bytes json = v.kind == VALUE_JSON ? history_text_bytes(h, v.string) : (struct bytes){0};
+    for (struct json_token t; !deep && json_next_token(&json, &t); deep = depth == VALUE_DEPTH_MAX)
+        depth += (uint32_t)json_depth_change(t);
     for (uint32_t i = 0; !deep && v.kind == VALUE_LIST && i < v.size; i++)
         deep = is_deep(h, h->pool[v.first + i], depth + 1);
     return deep;
@@ -313,7 +336,7 @@ int history_export_with_models(const struct history *h, const struct run_models 
     if (format == FORMAT_JSONL) return put_all((struct exporter){.h = h, .models = models, .out = out}, e);
     if (format != FORMAT_EDN)
         return error_set(e, "harrow can write jsonl and edn, but not %s", history_format_name(format));
-    bool keyed = h->count > 0 && !h->has_json;
+    bool keyed = h->count > 0;
     for (uint32_t op = 0; keyed && op < h->count; op++) /* a pair is one level more */
         keyed = h->key[op] != NO_STRING && !is_deep(h, h->argument[op], 1) && !is_deep(h, h->result[op], 1);
     fprintf(out, ";; harrow: exact times%s\n", keyed ? ", keyed values" : "");

@@ -50,10 +50,22 @@ int history_import(struct bytes text, const char *name, enum history_format form
 int history_import_file(const char *path, enum history_format format, struct history *h, struct import_result *result,
                         struct error *e);
 
+/* What the values of a file are read for. */
+enum import_purpose {
+    /* Built-in models know only integers, strings, lists and nil, so the import converts the rest (syntax_internal.h).
+     * It also rewrites conventions of other tools, such as [version value]. */
+    IMPORT_FOR_MODELS,
+    IMPORT_FOR_USER, /* for a user's own check: the values stay as they are */
+    /* The same, except that the strings of porcupine-kv are split into the pieces that were appended. An import of the
+     * export could not do that, since it has another format. */
+    IMPORT_FOR_EXPORT,
+};
+
 struct import_options {
     enum history_format format;
     const struct field_map *fields; /* may be NULL */
     bool keeps_records;             /* the history gets the text of each record (origin.h); only of JSON and EDN */
+    enum import_purpose purpose;
     record_visitor *visit; /* if set, it gets the records, and the history does not; false makes the import fail */
     void *context;
 };
@@ -75,8 +87,8 @@ void history_file_quote(struct history_file *f, const uint32_t *lines, size_t co
 
 bool history_is_etcd_report(const char *folder);
 
-/* Writes JSON lines or EDN. Returns -1 for other formats and on write errors. Importing the output gives an equal
- * history, though ids of strings and custom functions may differ. */
+/* Writes JSON lines or EDN. Returns -1 for other formats and on write errors. Importing the output for a user
+ * gives an equal history, though ids of strings and custom functions may differ. */
 int history_export(const struct history *h, enum history_format format, FILE *out, struct error *e);
 /* The same, but the file begins with an event for each of these models (origin.h). They may be NULL. */
 struct run_models;

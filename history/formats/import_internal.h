@@ -257,7 +257,8 @@ bool value_is_word_of(const struct history *h, struct value v, const struct fiel
 void report_unmatched_words(struct history *h); /* before resolve_absent_keys, which removes words */
 /* Decides whether the ok values of these operations, which differ from the invoked ones, are arguments or replies. */
 void resolve_changed_values(struct history *h, const uint32_t *ops, size_t count);
-bool events_is_transaction(const struct history *h, struct value v); /* [[:append 1 2] [:r 1 nil]] */
+bool events_is_transaction(const struct history *h, struct value v);               /* [[:append 1 2] [:r 1 nil]] */
+bool events_is_boolean(const struct history *h, struct value v, const char *word); /* "true" or "false" */
 
 /* Starts or stops a fault if the event has a name such as start-partition or kill. Returns whether it has. */
 bool events_jepsen_fault(struct events *ev, const struct event *event, uint32_t detail);

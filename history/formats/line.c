@@ -147,7 +147,8 @@ static bool is_true(const struct line *l, enum field field) {
     return line_has(l, field) && bytes_equal(l->raw[field], bytes_str("true"));
 }
 
-/* Reads a value of a line with the mark exact_json (export.c). The scanner is at the field. */
+/* Reads a value of a line with the mark exact_json, which exports of 0.7.0 and earlier have. In EDN, it is a
+ * string of JSON text. The scanner is at the field. */
 static bool read_exact_value(struct events *ev, struct bytes text, struct value *out) {
     if (ev->kinds && !edn_name(&ev->json, &text)) return false;
     struct json inner = {0};
@@ -323,7 +324,7 @@ static bool understand_missing(struct events *ev, struct line *l, uint32_t missi
     l->nemesis =
         event->type == EVENT_INFO && !ev->nameless_is_open && !line_is_record(ev, l) &&
         (events_began(ev) ||
-         !line_looks_like_operation(l, event->f, event->value.kind == VALUE_INT || event->value.kind == VALUE_LIST));
+         !line_looks_like_operation(l, event->f, event->value.kind != VALUE_NIL && event->value.kind != VALUE_STRING));
     return l->nemesis || events_nameless_process(ev, event->type, &event->process);
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "history/formats/field_map.h"
+#include "history/formats/import.h"
 #include "history/formats/record_text.h"
 #include "history/history.h"
 
@@ -33,6 +34,7 @@ struct origin {
     struct field_map fields;
     bool word_matched[FIELD_RULES_MAX]; /* for each rule that gives a meaning to a word: the file has that word */
     struct run_models models;
+    enum import_purpose purpose;
     bool edn;
     bool known_tool;    /* Jepsen, porcupine, etcd or harrow has evidently written the file */
     bool whole_records; /* each operation is one record with a start and an end */
