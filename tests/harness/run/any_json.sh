@@ -14,7 +14,8 @@ local leaves = {
   { 0.1, "0.1" }, { 5.0, "5" }, { math.mininteger, "-9223372036854775808" }, { json.number "1e2", "100" },
   { "12", '"12"' }, { "true", '"true"' }, { "\0\n\"\\é</script>", [["\u0000\n\"\\é</script>"]] },
   { json.object { n = 2 }, '{"n":2}' }, { { of = 0, first = 0, ["then"] = {} }, '{"first":0,"of":0,"then":[]}' },
-  { { 1, json.null }, "[1,null]" },
+  { { 1, json.null }, "[1,null]" }, { { json.null, json.null }, "[null,null]" }, { { n = 3 }, '{"n":3}' },
+  { { "1001", { "7" } }, '["1001",["7"]]' },
 }
 for text in ("12.50 -1E-400 9223372036854775808 340282366920938463463374607431768211455 0.10000000000000000001")
   :gmatch("%S+") do
@@ -91,7 +92,7 @@ end)'
 for kind in function decoder program; do
     scenario "$kind" 'require "drawn"' "$same"
     expect_said "$kind: a check gets equal tables" 0 'same +valid'
-    expect_same "$kind: the view has each value exactly" "81 81" "$(query "SELECT count(*),
+    expect_same "$kind: the view has each value exactly" "84 84" "$(query "SELECT count(*),
         sum(ifnull(argument, 'null') = key AND ifnull(result, 'null') = key) FROM v_ops WHERE status = 'ok'")"
 done
 run replay last
@@ -102,6 +103,25 @@ expect "an export has plain JSON" grep -qF '"value":{"first":0,"of":0,"then":[]}
 run convert first.jsonl --to edn -o second.edn
 run convert second.edn --to jsonl -o third.jsonl
 expect "it survives the import of both formats" cmp <(grep '"echo"' first.jsonl) <(grep '"echo"' third.jsonl)
+echo 'return function(h)
+  for op in h:ops { f = "echo" } do
+    if json.encode(op.argument) ~= op.key or json.encode(op.result) ~= op.key then return false, op.key end
+  end
+  return #h == 84
+end' >again.lua
+for stored in last first.jsonl second.edn; do
+    run check $stored --model again.lua
+    expect_status "a later check of $stored gets each value" 0
+done
+
+function_target '{ "1001", 7 }' >digits.lua
+scenario digits '{ f = "echo" }' 'check("id", function(h) return h:op(1).result[1] == "1001" end)' --no-report
+expect_said "digits stay a string, also if no request had a string" 0 'id +valid'
+target "open = function() return {} end, operations = { enqueue = function(c, _, n) c[#c + 1] = n return ok() end,
+  dequeue = function(c) return ok(c[1] and tostring(table.remove(c, 1))) end }" >texts.lua
+echo 'return { nodes = 1, time = 2, settle = 0.1, min_ops = 1, workload = queue { clients = 1, rate = 20 } }' >s.lua
+run run s.lua --seed 1 --target ./texts.lua --no-report
+expect_status "but a workload still gets its numbers from a system that stores only strings" 0
 
 # Shrinking lists the operations only if the failure is not one of a check in Lua. Here the node crashes at the end.
 sed "s/'sleep', '1000'/'sh', '-c', 'sleep 1; kill -SEGV \$\$'/" function.lua >crash.lua
@@ -110,7 +130,7 @@ shrink_into shrunk.lua shrink last --runs 1 --no-report
 expect "a shrunk scenario lists the values" grep -qF 'json.number "12.50"' shrunk.lua
 rm -rf store
 run run shrunk.lua --seed 1 --no-report --target ./function.lua
-expect_same "and sends the same ones" "1 0" "$(query "SELECT count(*) >= 81, sum(ifnull(argument, 'null') != key)
+expect_same "and sends the same ones" "1 0" "$(query "SELECT count(*) >= 84, sum(ifnull(argument, 'null') != key)
     FROM v_ops WHERE f = 'echo'")"
 
 scenario function '{ f = "echo", value = { 0.1, 0.2, json.number "18446744073709551616" } }' 'check("sums", function(h)

@@ -212,6 +212,30 @@ static void values_make_the_round_trip(void **state) {
     target_end(f);
 }
 
+static void json_keeps_numbers_and_refuses_what_is_malformed(void **state) {
+    static const char *const claims[] = {
+        "json.decode('{\"id\": 15566130300343188089}').id == json.number '15566130300343188089'",
+        "json.decode('-9223372036854775808') == math.mininteger and math.type(json.decode('2.0')) == 'float'",
+        "json.encode { 2.0, 0.3 } == '[2.0,0.3]' and json.encode { 2.0, json.number '1.50' } == '[2.0,1.50]'",
+        "json.decode('0.10') == 0.1 and tostring(json.decode('0.10', 'exact')) == '0.10'",
+        "not pcall(json.decode, '0.1', 'Exact') and not pcall(json.encode, '\\xff') and not pcall(json.encode, { [0] = "
+        "1 })",
+        "json.encode(json.decode '[{},[],{\"n\":1},null,\"\\\\u0000\"]') == '[{},[],{\"n\":1},null,\"\\\\u0000\"]'",
+        "json.encode(json.array { 1, n = 2 }) == '[1,null]'",
+        "not (json.decode '[1,]' or json.decode '{\"a\":1,}' or json.decode '01' or json.decode '1 2' or json.decode "
+        "'')",
+        "not (json.decode '\"a' or json.decode '\"a\\\\' or json.decode '\"\\xff\"' or json.decode(('['):rep(1000)))",
+    };
+    for (size_t i = 0; i < sizeof claims / sizeof *claims; i++) {
+        char *read = xformat("read = function() assert(%s) return ok() end", claims[i]);
+        struct fixture f = target_start(read, 1);
+        struct answer a = pool_call(f.pool, "read", nothing, PATIENCE_NS);
+        if (a.status != THIRD_PARTY_OK) fail_msg("%s: %s", claims[i], a.text);
+        target_end(f);
+        free(read);
+    }
+}
+
 static void changes_are_built_on_conditional_writes(void **state) {
     struct fixture f = target_start("read = function()\n"
                                     "  local held\n"
@@ -544,6 +568,7 @@ int main(void) {
         cmocka_unit_test(settings_follow_the_name),
         cmocka_unit_test(a_node_has_a_command_and_files),
         cmocka_unit_test(values_make_the_round_trip),
+        cmocka_unit_test(json_keeps_numbers_and_refuses_what_is_malformed),
         cmocka_unit_test(changes_are_built_on_conditional_writes),
         cmocka_unit_test(an_error_is_info_for_writes_and_fail_for_reads),
         cmocka_unit_test(a_text_is_a_number_where_only_numbers_are_written),
