@@ -217,7 +217,6 @@ return {
     return (made or node.id > 1) and monitor(node):get("/healthz") == 200
   end,
 
-  -- json.decode() cannot parse the answer, which has numbers such as 2^64 - 1.
   status = function(cluster, node)
     local status, body = monitor(node):get("/jsz?streams=true")
     local bucket = status == 200 and body:match('"stream_detail"(.*)')

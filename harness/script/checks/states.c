@@ -1,8 +1,8 @@
 /* Serializes the states of a model. Equal states give equal bytes. Deserializing creates a new value each time, so a
  * step may modify its argument. A state is plain data: nil, booleans, numbers, strings, and tables of these without
- * metatables. The values of the table `json` count as plain data, but only an empty object keeps its mark. A table with the keys 1
- * to n is written as a list, any other as pairs sorted by key. 1 and 1.0 are different states, because computations
- * with them differ. */
+ * metatables. The values of the table `json` count as plain data, but only an empty object keeps its mark. A table with
+ * the keys 1 to n is written as a list, any other as pairs sorted by key. 1 and 1.0 are different states, because
+ * computations with them differ. */
 #include "harness/script/checks/checks.h"
 
 #include "base/lua/exact_json.h"

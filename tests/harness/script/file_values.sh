@@ -21,7 +21,7 @@ true | true | true
 {} | {} | {}
 {"n": 2} | {:n 2} | {"n":2}
 {"7": "7", "10": [], "07": {},} | {7 "7", 10 [], "07" {}} | {"07":{},"10":[],"7":"7"}
-{"rate": 1.5, "balance": -5, "frozen": false} | #a.B{:rate +1.5 :balance -5 :frozen false} | {"balance":-5,"frozen":false,"rate":1.5}
+{"rate": 1.5, "sum": -5, "on": false} | #a.B{:rate +1.5 :sum -5 :on false} | {"on":false,"rate":1.5,"sum":-5}
 [["w", 1, {"a": null}], [":w", 2, 0.1]] | [[:w 1 {:a nil}] [":w" 2 0.1]] | [["w",1,{"a":null}],[":w",2,0.1]]
 {"s": "\u0000\n\"\u00e9\udcff"} | {:s "\u0000\n\"é\udcff"} | {"s":"\u0000\n\"é\udcff"}
 [[[1, 2], true]] | {[1 2] true} | [[[1,2],true]]
@@ -73,7 +73,8 @@ done
 for file in h.jsonl h.edn from-*; do
     for check in --model=function.lua --model=model.lua '--program=python3 -S program.py'; do
         run check "$file" "$check" --json
-        expect_same "$file, $check: each value is the same" "valid $count" "$(jq -r '"\(.verdict) \(.operations)"' out.txt)"
+        expect_same "$file, $check: each value is the same" "valid $count" \
+            "$(jq -r '"\(.verdict) \(.operations)"' out.txt)"
     done
 done
 
