@@ -1,5 +1,6 @@
 -- The runs of `harrow target check`. They have one client, so a failure points to the target file, not to a race.
 local step, failover = param("step", "serves"), param("failover", 0.0)
+local lost_by = param("lost_by", "kill") -- the fault of the step "failover"
 local idle = param("wait", 0.0) -- seconds after the start in which the system may not serve yet
 
 local STEP_SECONDS = 2
@@ -191,10 +192,10 @@ elseif step == "leader" and services then
 elseif step == "leader" then
   scenario.nemesis, scenario.time = leader_trial(nil, nil, 0)
 elseif step == "failover" then
-  -- If the leader is not known, killing each node in turn is sure to hit it.
+  -- If the leader is not known, a fault on each node in turn is sure to hit it.
   local knows_leader, outage = supports "leader" or supports "status", failover + math.min(failover, 5) + 3
   local rounds = knows_leader and 1 or tonumber(given "nodes") or scenario.nodes
-  local stop = supports "restarts" and process.kill or process.pause
+  local stop = ({ kill = process.kill, pause = process.pause, partition = partition.isolate })[lost_by]
   scenario.time, scenario.client, scenario.extra_reads = rounds * (outage + 5), { timeout = 1 }, false
   scenario.checks = { majority_serves { optional = true }, knows_leader and new_leader { optional = true } or nil }
   scenario.nemesis = function(cluster)

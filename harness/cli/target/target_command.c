@@ -17,13 +17,13 @@
 #include "harness/cli/target/project.h"
 #include "harness/cli/target/rule_advice.h"
 #include "harness/cli/target/template.h"
-#include "harness/run/judge/service/service.h"
 
 #define SCENARIO "harness/cli/target/steps.lua"
 #define INTERRUPT_POLL_MS 50
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-."
 #define NAME_BYTES_MAX 64
 #define PROMPT_ANSWER_NS (NS_PER_S / 2)
+#define FAILOVER_MARGIN 3 /* times the measured wait, since an election can end in a tie more than once */
 
 enum outcome { PASSED, SKIPPED, UNKNOWN, FAILED };
 static const char *const outcome_names[] = {"ok", "skipped", "unknown", "failed"};
@@ -103,8 +103,9 @@ static const struct step leader = {
     "In a service with `failover`, another node must lead after the leader is killed."};
 static const struct step failover = {
     "failover", NULL, NULL,
-    "The file promises that the others serve after any node is killed. If n1 is a primary that nothing replaces, add\n"
-    "`required = { 1 }` to the `shape`. If the system needs longer, say so in `failover`. Or else it has a bug."};
+    "The file promises that the others serve after any node is killed, paused or cut off. If n1 is a primary that\n"
+    "nothing replaces, add `required = { 1 }` to the `shape`. If the system needs longer, say so in `failover`.\n"
+    "Or else it has a bug."};
 static const struct step members = {
     "members", NULL, "nodes join and leave",
     "`list_members` must return the committed members on every node, with a new `id` for each new node. `node`\n"
@@ -123,7 +124,7 @@ struct trial {
     struct cli *cli;
     const struct target *target;
     struct run_options options; /* of the last run */
-    struct script_set sets[SETS_MAX + 3];
+    struct script_set sets[SETS_MAX + 4];
     char failover[32], wait[32];
     uint32_t state_fields; /* mask of enum state_field: what the nodes have reported in any step */
     struct runner *runner;
@@ -364,17 +365,18 @@ static void report_shape(struct trial *t) {
     buffer_free(&text);
 }
 
-/* Measures the failover with the checks of a hunt. The last run tells whether the target promises one. */
-static void try_failover(struct trial *t) {
-    if (has_stopped(t) || !t->result.failover_ns || t->target->services.count) return;
-    if (!target_supports(t->target, "failover")) return;
-    if (!is_readable(t->target) && !is_broker(t->target, &brokers[0]) && !is_broker(t->target, &brokers[1])) {
-        report(t, &failover, SKIPPED, "harrow knows none of the target's operations");
-        return;
-    }
-    snprintf(t->failover, sizeof t->failover, "%g", ns_to_seconds(t->result.failover_ns));
+/* Runs the step `failover` with one fault. Returns the longest wait in seconds, or -1 after it has reported why not. */
+static double measure_failover(struct trial *t, const char *fault) {
     t->sets[t->options.sets_count++] = (struct script_set){"failover", t->failover};
-    bool has_verdict = run_step(t, failover.name);
+    t->sets[t->options.sets_count++] = (struct script_set){"lost_by", fault};
+    bool has_verdict = run_step(t, failover.name), is_valid = has_verdict && t->result.verdict == VERDICT_VALID;
+    if (!is_valid && !interrupt_count) {
+        char *why = xformat("after a %s: %s", fault, has_verdict ? t->result.why : t->error.text);
+        report(t, &failover, has_verdict && t->result.verdict == VERDICT_UNKNOWN ? UNKNOWN : FAILED, why);
+        free(why);
+    }
+    t->options.sets_count -= 2;
+    if (!is_valid || interrupt_count) return -1;
 
     double longest_s = 0;
     for (size_t i = 0; i < t->result.checks_count; i++) {
@@ -382,20 +384,55 @@ static void try_failover(struct trial *t) {
         if (builtin_of(c) == BUILTIN_NEW_LEADER || builtin_of(c) == BUILTIN_MAJORITY_SERVES)
             longest_s = MAX(longest_s, c->measured.greatest);
     }
-    char *advice = t->target->failover_ns
-                       ? xformat("it took %.1f s, and the file allows %s s", longest_s, t->failover)
-                       : xformat("it took %.1f s. Until you declare a limit, harrow allows %s s, which makes hunts "
-                                 "slow.\nAdd this to the target file: failover = %.0f,",
-                                 longest_s, t->failover, service_failover_to_declare_s(longest_s));
-    struct step measured = failover;
-    measured.passed = advice;
-    if (has_verdict && t->result.verdict == VERDICT_VALID)
-        report(t, &measured, PASSED, NULL);
-    else if (!interrupt_count)
-        report(t, &failover, has_verdict && t->result.verdict == VERDICT_UNKNOWN ? UNKNOWN : FAILED,
-               has_verdict ? t->result.why : t->error.text);
-    t->options.sets_count--;
-    free(advice);
+    return longest_s;
+}
+
+/* `seconds` has the wait after each fault. The advice is for the slowest. */
+static void report_failover(struct trial *t, json_t *seconds) {
+    struct buffer text = {0};
+    double longest_s = 0;
+    const char *fault;
+    json_t *wait;
+    json_object_foreach(seconds, fault, wait) {
+        buffer_printf(&text, "%s %.1f s after a %s", text.size ? "," : "it took", json_real_value(wait), fault);
+        longest_s = MAX(longest_s, json_real_value(wait));
+    }
+
+    double advised_s = ceil(FAILOVER_MARGIN * MAX(longest_s, 1));
+    if (t->target->failover_ns)
+        buffer_printf(&text, "; the file allows %s s", t->failover);
+    else
+        buffer_printf(&text,
+                      "\nUntil you declare a limit, harrow allows %s s.\nAdd this to the target file: failover = %.0f,",
+                      t->failover, advised_s);
+    report(t, &(struct step){failover.name, NULL, (char *)text.data}, PASSED, NULL);
+    json_object_update_new(json_array_get(t->steps, json_array_size(t->steps) - 1),
+                           json_pack("{s:O, s:f}", "seconds", seconds, "advised_seconds", advised_s));
+    buffer_free(&text);
+}
+
+/* Measures the failover with the checks of a hunt. The last run tells whether the target promises one.
+ *
+ * A kill closes the node's connections, which its peers may notice at once. A pause or a partition leaves them open,
+ * so that only a timeout reveals it. Each fault gets a new cluster, so that no recovery prolongs the next wait. */
+static void try_failover(struct trial *t) {
+    static const char *const faults[] = {"kill", "pause", "partition"};
+    if (has_stopped(t) || !t->result.failover_ns || t->target->services.count) return;
+    if (!target_supports(t->target, "failover")) return;
+    if (!is_readable(t->target) && !is_broker(t->target, &brokers[0]) && !is_broker(t->target, &brokers[1])) {
+        report(t, &failover, SKIPPED, "harrow knows none of the target's operations");
+        return;
+    }
+    snprintf(t->failover, sizeof t->failover, "%g", ns_to_seconds(t->result.failover_ns));
+
+    json_t *seconds = json_object();
+    double wait_s = 0;
+    for (size_t i = can_restart(t) ? 0 : 1; i < sizeof faults / sizeof *faults && wait_s >= 0; i++) {
+        wait_s = measure_failover(t, faults[i]);
+        json_object_set_new(seconds, faults[i], json_real(wait_s));
+    }
+    if (wait_s >= 0) report_failover(t, seconds);
+    json_decref(seconds);
 }
 
 static bool own_service_names_leader(const struct services *all) {

@@ -137,8 +137,12 @@ function Draw:size_limits()
   return sizes[1], sizes[#sizes]
 end
 
--- A third-party system keeps its own timeouts. One that states only its failover may take ten of them for it.
-function Draw.stated_timeout(stated) return stated.election_timeout or (stated.failover or 10) / 10 end
+-- Returns the election timeout of a third-party system, which sets the pace of the faults. One that states only its
+-- failover may take ten timeouts for it. The default of `failover` is an upper limit, and says nothing about the pace.
+function Draw.stated_timeout(stated)
+  local usual_timeout = 1.0
+  return stated.election_timeout or stated.failover and stated.failover / 10 or usual_timeout
+end
 
 -- Returns the seed's position, from 1, in a cycle of this length. It uses no random number, so a feature that is drawn
 -- at some positions changes no other seed.

@@ -5,11 +5,11 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "base/cluster/failover.h"
 #include "base/cluster/members.h"
 #include "targets/runtime/internal.h"
 
-#define GROUP_OF "group_of"                 /* also its key in the registry */
-#define ASSUMED_FAILOVER_NS (30 * NS_PER_S) /* the slowest shipped system, ZooKeeper, declares 20 s */
+#define GROUP_OF "group_of" /* also its key in the registry */
 
 struct shape_reader {
     struct state state;
@@ -228,7 +228,7 @@ void declared_shape_close(struct declared_shape *d) {
 
 uint64_t shape_assumed_failover_ns(const struct shape *declared, const struct third_party_target *t) {
     if (!declared->count || t->failover_ns || !third_party_supports(t, "failover")) return 0;
-    return MAX(ASSUMED_FAILOVER_NS, t->recovery_ns);
+    return MAX(FAILOVER_DEFAULT_NS, t->recovery_ns);
 }
 
 struct key_query {

@@ -364,8 +364,8 @@ const struct schema_field target_fields[] = {
     {"upkeep", SCHEMA_MAP, ITEMS(upkeep), .item = &task_item, .read = tasks_read_lines},
     /*| @field Target.failover seconds [target-files/target-timing]
      *| The time within which the system promises to replace a lost leader. It is the default limit of the [liveness
-     *| checks](checks.md#service-level-checks). If the file has only a [shape](target-file.md#the-shape-of-a-system),
-     *| harrow allows a generous time, which makes hunts slower. `harrow target check` then prints a value to declare.
+     *| checks](checks.md#service-level-checks). Without it, harrow allows 30 s, which makes hunts slower. `harrow
+     *| target check` measures the failover after a kill, a pause and a partition, and prints a value to declare.
      *| @example failover = 5 */
     {"failover", SCHEMA_SECONDS, AT(failover_ns), .low = 0.001, .high = 86400},
     /*| @field Target.recovery seconds = 10

@@ -24,9 +24,9 @@ return {
   -- What the nodes owe. Use leaders = "none" without a leader, and serves = "all" if clients can use every node.
   shape = { leaders = "one", serves = "any" }, -- EDIT
 
-  -- The seconds within which the other nodes serve again after the leader is lost. If nothing replaces the leader,
-  -- remove this line, and add voters = { 1 } to the shape.
-  failover = 5, -- EDIT
+  -- The seconds within which the other nodes serve again after the leader is lost. `harrow target check` measures
+  -- that, and prints the value. If nothing replaces the leader, add voters = { 1 } to the shape instead.
+  failover = nil, -- EDIT
 
   -- Called before each start of a node, which has an id, a name, an address and a folder. The program must stay in
   -- the foreground, listen on node.address, and keep its data in node.folder. The result can also have `env`, and

@@ -90,7 +90,12 @@ expect_said "a guessed shape promises nothing" 0 'minority_refuses +valid +not c
 
 system "$plain" 'n == 1 and t < 1 or n == 2 and t > 3.5'
 try "$takeover" 'process.pause(1)' 6
-expect_said "a failover of 2.5 s is measured, with a margin" 0 'new_leader +valid .*add the line .failover = [89],'
+expect_said "a failover of 2.5 s is within the default" 0 'new_leader +valid .*the limit is 30 s$'
+
+system '' 'n == 1 and t < 1 or n == 2 and t > 9'
+try 'new_leader {}, majority_serves {}' 'process.pause(1)' 12
+expect_said "the default is the same without a shape, and for a check that is not optional" 0 \
+    'new_leader +valid .*the limit is 30 s' 'majority_serves +valid .*the limit is 31 s'
 
 system "$fixed" 'n == 1'
 try "$refusal" 'partition.isolate(1)' 3

@@ -16,9 +16,9 @@ struct interval {
 
 static int within(const struct table *t, const struct service_check *k) {
     if (k->limit_ns) return (int)(k->limit_ns / t->tick_ns);
-    int five_seconds = (int)(5 * NS_PER_S / t->tick_ns);
-    if (k->kind == SERVICE_AVAILABLE) return five_seconds;
-    return (t->failover ? t->failover : five_seconds) + (k->kind == SERVICE_MAJORITY_SERVES ? t->retry : 0);
+    if (k->kind == SERVICE_AVAILABLE) return (int)(5 * NS_PER_S / t->tick_ns);
+    int failover = t->failover ? t->failover : (int)(30 * NS_PER_S / t->tick_ns);
+    return failover + (k->kind == SERVICE_MAJORITY_SERVES ? t->retry : 0);
 }
 
 static void raise_to(int *value, int at_least) {

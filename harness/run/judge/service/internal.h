@@ -36,7 +36,7 @@ bool was_led(const struct service_facts *f, uint32_t nodes);
 
 /* Returns why an optional check is skipped, or NULL. */
 const char *why_unsuited(const struct facts *f, const struct subject *subject, const struct service_check *k);
-uint64_t failover_of(const struct facts *f, const struct subject *subject, const struct service_check *k); /* or 0 */
+uint64_t failover_of(const struct facts *f, const struct subject *subject); /* as promised, or the default */
 /* Adds to the result of a check of the failover what the target file should declare. */
 void review_failover(const struct facts *f, const struct subject *subject, const struct service_check *k,
                      struct check_result *out);

@@ -2,12 +2,14 @@
  *
  * A target file with `failover` gets all of them. One that declares only a `shape` has still promised that a quorum
  * serves and that a minority does not, so it gets the three checks of that. It has named no time, so harrow allows a
- * generous one, and says what it measured. A guessed shape promises nothing. */
+ * generous one. A guessed shape promises nothing.
+ *
+ * No run suggests a time to declare, since its faults may be only those that the system notices at once. That is left
+ * to `harrow target check`. */
 #include "harness/run/judge/service/internal.h"
 
-#include <math.h>
+#include "base/cluster/failover.h"
 
-#define FAILOVER_MARGIN 3 /* times the measured wait, since an election can end in a tie more than once */
 #define FIXED_PRIMARY "only %s ever led: if nothing replaces it, add `required = { %d }` to the target file's `shape`"
 
 static bool is_about_failover(const struct service_check *k) {
@@ -18,13 +20,8 @@ bool service_rests_on_assumed_failover(const struct service_check *k) {
     return k->optional && !k->limit_ns && is_about_failover(k);
 }
 
-double service_failover_to_declare_s(double measured_s) {
-    return ceil(FAILOVER_MARGIN * MAX(measured_s, 1));
-}
-
-uint64_t failover_of(const struct facts *f, const struct subject *subject, const struct service_check *k) {
-    if (subject->failover_ns) return subject->failover_ns;
-    return service_rests_on_assumed_failover(k) ? f->service.assumed_failover_ns : 0;
+uint64_t failover_of(const struct facts *f, const struct subject *subject) {
+    return subject->failover_ns ? subject->failover_ns : MAX(FAILOVER_DEFAULT_NS, f->service.assumed_failover_ns);
 }
 
 /* Whether the others can serve without any one node. */
@@ -57,12 +54,6 @@ static uint32_t nodes_that_led(const struct facts *f, const struct subject *subj
     return nodes;
 }
 
-/* A wait measures the failover only if another node has taken over. A leader that restarts ends it, too. */
-static bool measures_failover(const struct service_check *k, const struct subject *subject, uint32_t leaders) {
-    if (k->kind == SERVICE_NEW_LEADER) return mask_count(leaders) > 1;
-    return subject->leaders == LEADERS_NONE || subject->leaders == LEADERS_ANY;
-}
-
 void review_failover(const struct facts *f, const struct subject *subject, const struct service_check *k,
                      struct check_result *out) {
     if (!k->optional || !is_about_failover(k) || out->is_note) return;
@@ -76,9 +67,6 @@ void review_failover(const struct facts *f, const struct subject *subject, const
     if (subject->failover_ns) {
         if (out->verdict == VERDICT_INVALID && mask_count(leaders) == 1 && f->service.declared.count)
             result_caveat(out, FIXED_PRIMARY, node_names_of(leaders).text, __builtin_ctz(leaders) + 1);
-    } else if (out->verdict == VERDICT_VALID && measures_failover(k, subject, leaders)) {
-        result_caveat(out, "the target file has no `failover`; add the line `failover = %.0f,`",
-                      service_failover_to_declare_s(out->measured.greatest));
     } else if (out->verdict != VERDICT_VALID && mask_count(leaders) == 1) {
         result_caveat(out, FIXED_PRIMARY "; otherwise declare `failover`", node_names_of(leaders).text,
                       __builtin_ctz(leaders) + 1);

@@ -1,7 +1,7 @@
 /* What the service-level checks share: their table, their default limits and their results. */
 #include "harness/run/judge/service/internal.h"
 
-#define WITHIN_DEFAULT_NS (5 * NS_PER_S)
+#define AVAILABLE_WITHIN_DEFAULT_NS (5 * NS_PER_S)
 
 static const struct {
     service_function *judge;
@@ -120,8 +120,7 @@ const struct owed_wait *decide_wait(const struct longest_wait *l, uint64_t limit
 
 static struct service_check with_limit(const struct facts *f, const struct subject *subject, struct service_check k) {
     if (k.limit_ns) return k;
-    uint64_t failover_ns = failover_of(f, subject, &k);
-    k.limit_ns = failover_ns && k.kind != SERVICE_AVAILABLE ? failover_ns : WITHIN_DEFAULT_NS;
+    k.limit_ns = k.kind == SERVICE_AVAILABLE ? AVAILABLE_WITHIN_DEFAULT_NS : failover_of(f, subject);
     if (k.kind == SERVICE_MAJORITY_SERVES) k.limit_ns += f->service.retry_ns;
     return k;
 }

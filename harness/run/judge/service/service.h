@@ -23,9 +23,8 @@ void service_judge(const struct facts *f, const struct service_check *k, struct 
 /* Returns -1 with e set if the check cannot judge a target with these services, which may be none. */
 int service_check_fits(const struct services *all, const struct service_check *k, struct error *e);
 
-/* Whether the check takes its limit from service_facts.assumed_failover_ns, if there is one. */
+/* Whether the check takes its limit from the default of `failover`, if the target promises no time. */
 bool service_rests_on_assumed_failover(const struct service_check *k);
-double service_failover_to_declare_s(double measured_s); /* adds a margin */
 
 /* Whether nodes were cut off from the majority, and each time all clients turned to other nodes. */
 bool clients_left_minorities(const struct facts *f);
