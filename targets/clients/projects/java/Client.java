@@ -1,4 +1,7 @@
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import harrow.Harrow;
+import harrow.Json;
 import harrow.Outcome;
 import harrow.Request;
 import java.io.IOException;
@@ -10,19 +13,19 @@ import java.util.Map;
 /** The client program: one method for each operation. Replace call() with your system's driver. */
 public final class Client {
     static Outcome call(Request request, Object... values) {
-        StringBuilder line = new StringBuilder(request.key());
-        for (Object value : values) line.append(' ').append(value);
+        StringBuilder line = new StringBuilder(Json.stringify(request.key())); // JSON text has no tab or newline
+        for (Object value : values) line.append('\t').append(Json.stringify(value));
         int timeoutMillis = (int)(request.timeout().toMillis() * 0.4) + 1;
         boolean connected = false;
         try (Socket socket = new Socket()) {
             socket.connect(new InetSocketAddress(request.address(), 7000), timeoutMillis);
             connected = true;
             socket.setSoTimeout(timeoutMillis);
-            socket.getOutputStream().write(line.append('\n').toString().getBytes());
-            String answer = new String(socket.getInputStream().readAllBytes());
+            socket.getOutputStream().write(line.append('\n').toString().getBytes(UTF_8));
+            String answer = new String(socket.getInputStream().readAllBytes(), UTF_8);
             if (!answer.endsWith("\n")) return Outcome.unknown("connection closed");
             if (answer.equals("mismatch\n")) return Outcome.fail("mismatch");
-            return Outcome.ok(answer.equals("null\n") ? null : Long.valueOf(answer.strip()));
+            return Outcome.ok(Json.parse(answer));
         } catch (IOException e) {
             return connected ? Outcome.unknown(e) : Outcome.retry(e); // retry only if nothing was sent
         }

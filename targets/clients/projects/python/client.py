@@ -1,25 +1,25 @@
 """The client program: one function for each operation. Replace call() with your system's driver."""
 
-import json
 import socket
 
-from harrow_client import Outcome, Request, fail, ok, retry, serve, unknown
+from harrow_client import Outcome, Request, fail, ok, parse, retry, serve, stringify, unknown
 
 
-def call(request: Request, *values: int | None) -> Outcome:
+def call(request: Request, *values: object) -> Outcome:
+    line = "\t".join(map(stringify, [request.key, *values]))  # JSON text has no tab or newline
     try:
         connection = socket.create_connection((request.address, 7000), timeout=request.timeout * 0.4)
     except OSError as error:
         return retry(error)  # nothing was sent
     try:
-        with connection, connection.makefile() as lines:
-            connection.sendall(" ".join([request.key, *map(json.dumps, values)]).encode() + b"\n")
+        with connection, connection.makefile("rb") as lines:
+            connection.sendall(line.encode() + b"\n")
             answer = lines.readline()
     except OSError as error:
         return unknown(error)  # it may have happened
-    if not answer.endswith("\n"):
+    if not answer.endswith(b"\n"):
         return unknown("connection closed")
-    return fail("mismatch") if answer == "mismatch\n" else ok(json.loads(answer))
+    return fail("mismatch") if answer == b"mismatch\n" else ok(parse(answer.decode()))
 
 
 def read(request: Request) -> Outcome:

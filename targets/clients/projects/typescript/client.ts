@@ -3,8 +3,7 @@ import { connect } from "node:net";
 import { fail, type Outcome, ok, parse, type Request, retry, serve, stringify, unknown } from "./harrow/index.js";
 
 async function call(request: Request, ...values: unknown[]): Promise<Outcome> {
-  // The library's stringify() and parse() keep big integers and decimals exact. JSON text has no tab or newline.
-  const line = [request.key, ...values].map(stringify).join("\t");
+  const line = [request.key, ...values].map(stringify).join("\t"); // JSON text has no tab or newline
   const signal = AbortSignal.timeout(Math.ceil(request.timeout * 800));
   const socket = connect({ host: request.address, port: 7000, signal }).setEncoding("utf8");
   let sent = false;

@@ -20,12 +20,12 @@ func call(ctx context.Context, request harrow.Request, values ...any) harrow.Out
 	deadline, _ := ctx.Deadline()
 	connection.SetDeadline(deadline)
 
-	line := request.Key
+	line, _ := json.Marshal(request.Key) // what arrived as JSON has no error
 	for _, value := range values {
 		text, _ := json.Marshal(value)
-		line += " " + string(text)
+		line = append(append(line, '\t'), text...) // JSON text has no tab or newline
 	}
-	if _, err := connection.Write([]byte(line + "\n")); err != nil {
+	if _, err := connection.Write(append(line, '\n')); err != nil {
 		return harrow.Unknown(err) // it may have happened
 	}
 	answer, err := bufio.NewReader(connection).ReadString('\n')

@@ -13,8 +13,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.StringJoiner;
 
-/** Lines of JSON with exact numbers. It reads only what harrow writes, so it does not look for every mistake. */
-final class Json {
+/** JSON with exact numbers. {@link Harrow} lists the types of the values. */
+public final class Json {
     private final String text;
     private int at;
 
@@ -22,12 +22,24 @@ final class Json {
         this.text = text;
     }
 
+    /** Reads one value. This is not a validator: it overlooks some errors, such as a missing comma. */
+    public static Object parse(String text) {
+        Json json = new Json(text.concat("\n")); // a number must end before the text does
+        try {
+            Object value = json.readValue();
+            if (json.text.substring(json.at).isBlank()) return value;
+        } catch (IndexOutOfBoundsException | ClassCastException | NumberFormatException e) {
+            throw new IllegalArgumentException("not JSON: " + text, e);
+        }
+        throw new IllegalArgumentException("more than one value: " + text);
+    }
+
     static Object decode(String line) {
-        return new Json(line).readValue();
+        return parse(line);
     }
 
     static byte[] encode(Object value) {
-        return write(value).concat("\n").getBytes(UTF_8);
+        return stringify(value).concat("\n").getBytes(UTF_8);
     }
 
     private boolean skip(String token) {
@@ -84,15 +96,16 @@ final class Json {
         return out.toString();
     }
 
-    private static String write(Object value) {
+    /** Writes a value on one line. */
+    public static String stringify(Object value) {
         if (value == null || value instanceof Boolean) return String.valueOf(value);
         if (value instanceof CharSequence) return quote(value.toString());
         if (value instanceof Number) return new BigDecimal(value.toString()).toString(); // refuses NaN
-        if (value instanceof Record) return write(components(value));
+        if (value instanceof Record) return stringify(components(value));
         if (value instanceof Map) {
             StringJoiner out = new StringJoiner(",", "{", "}");
             for (Map.Entry<?, ?> entry : ((Map<?, ?>)value).entrySet()) {
-                out.add(quote(entry.getKey().toString()) + ":" + write(entry.getValue()));
+                out.add(quote(entry.getKey().toString()) + ":" + stringify(entry.getValue()));
             }
             return out.toString();
         }
@@ -100,7 +113,7 @@ final class Json {
         Object array = value instanceof Collection ? ((Collection<?>)value).toArray() : value;
         if (!array.getClass().isArray()) throw new IllegalArgumentException(value.getClass() + " is not JSON");
         StringJoiner out = new StringJoiner(",", "[", "]");
-        for (int i = 0; i < Array.getLength(array); i++) out.add(write(Array.get(array, i)));
+        for (int i = 0; i < Array.getLength(array); i++) out.add(stringify(Array.get(array, i)));
         return out.toString();
     }
 
