@@ -176,6 +176,19 @@ check_regression_test() {
     expect_said "and recognizes its cause" 1 "$then, and [1-9][0-9]* of 560 now"
 }
 
+check_regression_tests_with_ids() {
+    rates() { jq -r '.scenarios[0].regression | "\(.failed) \(.failed_now) \(.seeds) \(.other_causes)"' out.txt; }
+    unpack regression-d9414cfa
+    run test regression/local-read.lua --json
+    expect_same "a regression test with an id passes without its bug" '0 60 0 7 {}' "$status $(rates)"
+    run test regression/local-read.lua --mutant raft/leader-reads-locally --json
+    expect_same "and recognizes its cause by that id" '1 60 7 7 {}' "$status $(rates)"
+    run test regression/weak.lua
+    expect_status "an old weak test fails with its bug" 1
+    run test regression/weak.lua --set limit=0
+    expect_status "and is unknown without it" 2
+}
+
 shard=shards/shard-1-of-2
 
 check_shard_run() { # run, trace hash, text of its explanation, pattern for its replay
@@ -290,13 +303,29 @@ check_cluster() { # protocol, nodes
         nodes+=($!)
     done
     kv add counter 7 >/dev/null
-    expect_says "$1: an old cluster has its data, and accepts a write" \
+    expect_says "$1: a cluster of $release has its data, and accepts a write" \
         "$(for key in greeting old counter list; do kv get $key; done | tr -cs '[:alnum:]' ' ')" \
         "^hello 2 42 $(seq -s ' ' 30) $"
     kill "${nodes[@]}" || true
     for n in $(seq "$2"); do
         wait "${nodes[n - 1]}" || not_ok "$1: n$n runs until it is stopped" "$(tail "$1-$n.log")"
     done
+}
+
+# The file `identity` has the node's own options, and the ids of its peers' directories.
+check_identity() {
+    local peers clients first
+    peers=$(addresses "${ports[@]:0:3}") clients=$(addresses "${ports[@]:3:3}")
+    local node=(timeout 60 "$harrow" node --peers "$peers" --clients "$clients")
+    capture "${node[@]}" --id 1 --data clusters/raft/n1 --cluster another
+    expect_status "an old directory refuses another cluster's name" 2
+
+    "${node[@]}" --id 1 --data clusters/raft/n1 2>node.log &
+    first=$!
+    capture "${node[@]}" --id 2 --data empty
+    expect_status "and knows that a peer had another directory" 2
+    kill "$first"
+    wait "$first" || true
 }
 
 check_actions() {
@@ -335,6 +364,7 @@ check_baseline baseline-model-7 '4\.27' '4\.26 +5\.29 +5\.88 .* 228 +0' 7
 check_twins_and_metrics
 check_lies
 check_regression_test
+check_regression_tests_with_ids
 check_shard_of_format_1
 check_shard_of_format_2
 unpack members
@@ -344,9 +374,13 @@ unpack leases
 reserve_ports 2
 export HARROW_NODES=127.0.0.1:${ports[1]}
 for protocol in raft multipaxos paxos; do check_leases $protocol; done
-unpack clusters-3291240f
 reserve_ports 8
-for protocol in raft multipaxos paxos epaxos vr zab chain; do check_cluster $protocol 3; done
-check_cluster pbft 4
+for release in 3291240f d9414cfa; do
+    rm -rf clusters
+    unpack clusters-$release
+    [ $release = 3291240f ] || check_identity
+    for protocol in raft multipaxos paxos epaxos vr zab chain; do check_cluster $protocol 3; done
+    check_cluster pbft 4
+done
 check_actions
 finish

@@ -210,7 +210,23 @@ static void recordings_of_nodes_replay(void **state) {
                  {"recordings-6/chain-n2-1", 628, 0x04f0ee2885502ff5, true},
                  {"recordings-6-pbft/pbft-n1", 172, 0xb132bcf1e9aba371},
                  {"recordings-6-pbft/pbft-n2", 162, 0xb132bcf1e9aba371},
-                 {"recordings-6-pbft/pbft-n4", 160, 0xb132bcf1e9aba371}};
+                 {"recordings-6-pbft/pbft-n4", 160, 0xb132bcf1e9aba371},
+                 {"recordings-7/chain-n1-2", 174, 0x20c51bf7cced1818, true},
+                 {"recordings-7/chain-n2-1", 603, 0x20c51bf7cced1818, true},
+                 {"recordings-7/epaxos-n1-2", 357, 0x6b084c1247f04ac9, true},
+                 {"recordings-7/epaxos-n2-1", 772, 0x6b084c1247f04ac9, true},
+                 {"recordings-7/multipaxos-n1-2", 70, 0xeb2a8c2f7b54eaa3},
+                 {"recordings-7/multipaxos-n2-1", 271, 0xeb2a8c2f7b54eaa3},
+                 {"recordings-7/paxos-n1-2", 304, 0x2cfaefa1e0adddcd},
+                 {"recordings-7/paxos-n2-1", 688, 0x2cfaefa1e0adddcd},
+                 {"recordings-7/pbft-n1-2", 760, 0x64db82cbec152315},
+                 {"recordings-7/pbft-n2-1", 1357, 0x64db82cbec152315, true},
+                 {"recordings-7/raft-n1-2", 75, 0xfef15647924af5a3},
+                 {"recordings-7/raft-n2-1", 393, 0xfef15647924af5a3, true},
+                 {"recordings-7/vr-n1-2", 85, 0x5771f887e4455d41, true},
+                 {"recordings-7/vr-n2-1", 601, 0x5771f887e4455d41},
+                 {"recordings-7/zab-n1-2", 154, 0x7de3b25a4c44bd87},
+                 {"recordings-7/zab-n2-1", 411, 0x7de3b25a4c44bd87, true}};
     unpack("recordings");
     unpack("recordings-3");
     unpack("recordings-4");
@@ -218,6 +234,7 @@ static void recordings_of_nodes_replay(void **state) {
     unpack("recordings-5");
     unpack("recordings-6");
     unpack("recordings-6-pbft");
+    unpack("recordings-7");
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
         struct replay_report report;
         struct error e = {0};

@@ -61,4 +61,13 @@ check_sample store-3291240f <<'END'
 lies-valid   valid   invariants=valid linearizable=valid recovers=valid faults=valid
 lies-invalid invalid linearizable=invalid recovers=valid faults=valid
 END
+
+check_sample store-d9414cfa <<'END'
+objects-valid  valid   records=valid recovers=valid
+aborts-invalid invalid client_programs=invalid records=valid
+raises-invalid invalid client_programs=invalid records=valid
+hangs-invalid  invalid client_programs=invalid records=valid
+secret-valid   valid   recovers=valid tests=valid faults=valid
+spares-unknown unknown faults=unknown linearizable=valid
+END
 finish

@@ -7,6 +7,7 @@
 
 tar -xzf "$tree/tests/samples/baseline-faults.tar.gz"
 tar -xzf "$tree/tests/samples/baseline-model-7.tar.gz" faults
+tar -xzf "$tree/tests/samples/baseline-d9414cfa.tar.gz"
 cp -r faults before
 suite() { run test --seeds 1..10 --baseline "faults/$release.json" "$@"; }
 left_out() { # prints the metrics that were not compared in the test with a failover
@@ -23,6 +24,8 @@ check_release() { # how many tests can be compared, what is left out, a scenario
 }
 
 served='the fraction within the deadline'
+release=d9414cfa check_release 3 nothing leader
+expect_says "d9414cfa: each kind of fault is compared by itself" "$out" '^kill, leader'
 release=3291240f check_release 3 nothing leader
 release=9b8cdcd1 check_release 3 "availability, $served" leader
 release=5de8f0e5 check_release 3 "availability, failover, $served" leader
