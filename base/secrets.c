@@ -28,6 +28,8 @@
 static const char *const common_words[] = {"true", "false",   "null",  "none",  "trace", "debug", "info",
                                            "warn", "warning", "error", "fatal", "panic", "test"};
 
+static const char blanks[] = " \t\r\n";
+
 enum needle_kind {
     NEEDLE_TEXT,
     NEEDLE_WORD,    /* matches only between other characters than letters and digits */
@@ -145,12 +147,26 @@ static struct bytes trimmed(struct bytes text, const char *at_start, const char 
 
 enum encodings { NO_ENCODING, ONLY_BASE64, BASE64_AND_HEX };
 
-static enum secret_coverage add_value(struct bytes value, enum encodings encodings) {
-    if (!value.size) return SECRET_MASKED;
-    uint8_t *bare = xmalloc(value.size);
+/* `bare` has room for the value. Returns the size of the copy. */
+static size_t copy_without_quoting(struct bytes value, uint8_t *bare) {
     size_t size = 0;
     for (size_t i = 0; i < value.size; i++)
         if (!is_quoting(value.data[i])) bare[size++] = value.data[i];
+    return size;
+}
+
+enum secret_coverage secret_coverage_of(struct bytes value) {
+    uint8_t *bare = xmalloc(value.size + 1);
+    size_t size = copy_without_quoting(trimmed(value, blanks, blanks), bare);
+    enum secret_coverage coverage = coverage_of(bytes_of(bare, size));
+    free(bare);
+    return coverage;
+}
+
+static enum secret_coverage add_value(struct bytes value, enum encodings encodings) {
+    if (!value.size) return SECRET_MASKED;
+    uint8_t *bare = xmalloc(value.size);
+    size_t size = copy_without_quoting(value, bare);
 
     enum secret_coverage coverage = coverage_of(bytes_of(bare, size));
     if (coverage != SECRET_NOT_MASKED) {
@@ -201,7 +217,6 @@ static bool has_letter_or_digit(struct bytes text) {
 }
 
 enum secret_coverage secrets_add(struct bytes value) {
-    static const char blanks[] = " \t\r\n";
     value = trimmed(value, blanks, blanks); /* `echo | base64` adds a newline */
     bool is_file = find_any(value, 0, "\n") < value.size;
     bool is_large = value.size > LARGE_BYTES;
@@ -327,6 +342,10 @@ struct bytes secrets_hidden(struct bytes text, struct buffer *copy) {
     copy->size = 0;
     buffer_append(copy, text.data, text.size);
     return search(text, copy->data).has_masked ? bytes_of(copy->data, copy->size) : text;
+}
+
+void secrets_mark(struct bytes text, uint8_t *marks) {
+    if (has_needles) search(text, marks);
 }
 
 bool secrets_hide(void *text, size_t size) {

@@ -15,6 +15,7 @@ enum secret_coverage {
 
 /* Adds a value, its lines, and the values in lines such as KEY=value. */
 enum secret_coverage secrets_add(struct bytes value);
+enum secret_coverage secret_coverage_of(struct bytes value); /* of the whole value, without adding it */
 bool secrets_exist(void);
 
 bool secrets_hide(void *text, size_t size); /* returns whether it has masked anything */
@@ -22,6 +23,8 @@ bool secrets_hide(void *text, size_t size); /* returns whether it has masked any
 struct bytes secrets_hidden(struct bytes text, struct buffer *copy);
 /* The same for valid JSON, which stays valid: only its strings are masked. */
 struct bytes secrets_hidden_in_json(struct bytes json, struct buffer *copy);
+/* Leaves the text as it is. Sets the bytes of `marks` to '*' at the offsets that masking would replace. */
+void secrets_mark(struct bytes text, uint8_t *marks);
 
 /* Masks output that arrives in pieces. It holds back the end of an unfinished line if a secret may begin there. */
 struct secret_stream { /* zero-initialise */

@@ -13,6 +13,7 @@
 #include "base/program.h"
 #include "targets/image/image.h"
 #include "targets/runtime/schema/install.h"
+#include "targets/target_secrets.h"
 #include "targets/translation/translation.h"
 
 #define FILE_BYTES_MAX (1u << 20)
@@ -162,8 +163,68 @@ static int describe_services(struct target *t, struct error *e) {
     return 0;
 }
 
+struct secret_set *target_secrets(const struct target *t) {
+    static struct secret_set none;
+    return t->file ? third_party_secrets(t->file) : &none;
+}
+
+static void conceal_file(struct third_party_target *file, struct buffer *out) {
+    secrets_conceal(third_party_secrets(file), "target", third_party_source(file), NULL, out);
+}
+
+void target_conceal(const struct target *t, struct buffer *out) {
+    if (t->file) conceal_file(t->file, out);
+}
+
+/* Loads a target file, and collects the spellings of its secrets, before a scenario can have the same. */
+static struct third_party_target *load_file(const char *name, struct bytes text, struct error *e) {
+    char *missing = secrets_first_missing(&(struct secret_set){}, text);
+    if (missing) {
+        error_set(e, "%s has a reference to the secret %s, as in a run's copy; write the value in its place", name,
+                  missing);
+        free(missing);
+        return NULL;
+    }
+
+    struct third_party_target *file = third_party_load(name, text, e);
+    struct buffer unused = {};
+    if (file && third_party_secrets(file)->count) conceal_file(file, &unused);
+    buffer_free(&unused);
+    return file;
+}
+
+/* Reads a run's copy of the target `name`. Takes the values of its secrets from the target as it is now. */
+static int read_copy(const char *name, const char *path, struct bytes *out, struct error *e) {
+    if (read_file(path, out, e)) return -1;
+    if (!has_secret_reference(*out)) return 0;
+
+    struct error why;
+    struct bytes text = {};
+    struct third_party_target *original = read_file(name, &text, &why) ? NULL : load_file(name, text, &why);
+    char *missing = secrets_first_missing(original ? third_party_secrets(original) : &(struct secret_set){}, *out);
+    if (!original) {
+        error_set(e, "the secret %s is missing. A run stores no secrets, so harrow reads them from its target: %s",
+                  missing, why.text);
+    } else if (missing) {
+        error_set(e,
+                  "the secret %s is missing from %s, and a run stores no secrets; put it back, or add --target %s "
+                  "to use the target as it is now",
+                  missing, name, name);
+    } else {
+        struct buffer resolved = {};
+        secrets_resolve(third_party_secrets(original), *out, &resolved);
+        free((void *)(uintptr_t)out->data);
+        *out = bytes_of(resolved.data, resolved.size);
+    }
+    int failed = missing ? -1 : 0;
+    free(missing);
+    third_party_free(original);
+    free((void *)(uintptr_t)text.data);
+    return failed;
+}
+
 static int describe_file(struct target *t, struct error *e) {
-    if (!(t->file = third_party_load(t->name, t->text, e))) return -1;
+    if (!(t->file = load_file(t->name, t->text, e))) return -1;
     struct bytes whole = third_party_source(t->file); /* with the shipped modules, so that a stored run keeps them */
     free((void *)(uintptr_t)t->text.data);
     t->text = bytes_of(memcpy(xmalloc(whole.size), whole.data, whole.size), whole.size);
@@ -351,8 +412,10 @@ static int describe(struct target *t, const char *path, struct error *e) {
     t->protocol = path ? NULL : protocol_find(t->name);
     if (t->protocol) return describe_protocol(t, e);
     if (!path && is_program(t)) return describe_node_program(t, e);
-    if (!path && is_path(t->spec)) path = t->name;
-    return (path ? read_file(path, &t->text, e) : find_shipped_file(t, e)) || describe_file(t, e) ? -1 : 0;
+    int failed = path               ? read_copy(t->name, path, &t->text, e)
+                 : is_path(t->spec) ? read_file(t->name, &t->text, e)
+                                    : find_shipped_file(t, e);
+    return failed || describe_file(t, e) ? -1 : 0;
 }
 
 static void free_description(struct target *t) {
@@ -448,9 +511,12 @@ const char *target_for_mutant(const char *spec, const char *mutant) {
     return t->protocol && differs ? t->spec : spec;
 }
 
-void target_use_file(const char *spec, const char *path) {
-    struct error ignored;
-    if (access(path, R_OK) == 0) load(spec, path, &ignored);
+int target_use_file(const char *spec, const char *path, struct error *e) {
+    struct buffer copy = {};
+    bool is_read = file_read(path, FILE_BYTES_MAX, &copy) == 0;
+    bool needs_secrets = has_secret_reference(bytes_of(copy.data, copy.size));
+    buffer_free(&copy);
+    return is_read && !load(spec, path, e) && needs_secrets ? -1 : 0;
 }
 
 const char *target_reachable_spec(const char *spec) {

@@ -126,8 +126,9 @@ bool target_has_setting(const struct target *t, const char *name);
 bool target_spec_sets(const struct target *t, const char *name);
 /* Returns whether two specs have the same name and the same values, in any order. */
 bool target_specs_equal(const char *a, const char *b);
-/* From now on, the file of this target, with any settings, is the one at `path`, if that can be read. */
-void target_use_file(const char *spec, const char *path);
+/* From now on, the file of this target, with any settings, is the one at `path`, if that can be loaded. Fails
+ * only if it refers to secrets, and cannot be loaded with those that the target has now. */
+int target_use_file(const char *spec, const char *path, struct error *e);
 /* Returns the spec by which another command finds the target: it names the copy if the file itself is gone. */
 const char *target_reachable_spec(const char *spec);
 

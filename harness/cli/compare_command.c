@@ -5,6 +5,7 @@
 #include <errno.h>
 
 #include "base/file.h"
+#include "base/secrets.h"
 #include "harness/cli/excerpt.h"
 #include "harness/search/compare/comparison.h"
 #include "targets/node/catalogue.h"
@@ -16,9 +17,11 @@ static int write_result_files(const struct cli *c, const struct grid *s, json_t 
     const char *folder = c->given[OPTION_OUT];
     struct error warning = {{0}};
     json_object_set_new(json_object_get(root, UNPRINTED), "folder", result_text(folder));
-    struct bytes text = s->points->common.scenario_text;
+    struct buffer masked = {};
+    struct bytes text = secrets_hidden(s->points->common.scenario_text, &masked);
     json_object_set_new(json_object_get(root, UNPRINTED), "source",
                         json_stringn_nocheck((const char *)text.data, text.size));
+    buffer_free(&masked);
     int failed = render_file(s->sweeps_count ? "compare.sweep.csv" : "compare.terminal.csv", root,
                              text_printf("%s/compare.csv", folder), NULL, e) ||
                  render_file(s->sweeps_count ? "compare.sweep_page.write" : "compare.page.write", root,

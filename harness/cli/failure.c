@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "harness/run/drive/conceal.h"
 #include "harness/run/recheck.h"
 
 #define SHRUNK_FILE "shrunk.lua"
@@ -47,9 +48,12 @@ static void print_shrunk_scenario(const struct cli *c, const struct shrunk *s) {
         out, "\nThe same failure with %lu node%s, %lu fault%s and %lu operation%s%s, found with %lu run%s in %.1f s\n",
         s->nodes, plural(s->nodes), s->faults, plural(s->faults), ops, plural(ops), reads, s->runs, plural(s->runs),
         s->wall_seconds);
-    const char *text = (char *)s->text.data;
+    struct buffer concealed = {};
+    run_conceal_scenario(&s->options, bytes_of(s->text.data, s->text.size), &concealed);
+    const char *text = buffer_text(&concealed);
     while (!c->verbose && strncmp(text, "--", 2) == 0) text = strchr(text, '\n') + 1; /* these repeat the result */
     if (!c->quiet && s->text.size <= PRINTED_SCENARIO_BYTES_MAX) print_excerpt(c, text, "", SCREEN_LINES * 2 / 3);
+    buffer_free(&concealed);
     if (s->crashes)
         print_fitted(out, "warning: harrow itself failed in %lu of these runs, so a smaller scenario may exist (%s)\n",
                      s->crashes, s->first_crash.text);
@@ -103,7 +107,10 @@ static int save_smallest(const struct cli *c, const struct shrunk *s, const char
     struct run_options o = s->options;
     struct error why;
     *path = xformat("%s/" SHRUNK_FILE, folder);
-    int failed = file_replace(*path, &s->text, &why);
+    struct buffer text = {};
+    run_conceal_scenario(&o, bytes_of(s->text.data, s->text.size), &text);
+    int failed = file_replace(*path, &text, &why);
+    buffer_free(&text);
     if (failed) {
         free(*path);
         *path = NULL;

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/secrets.h"
 #include "harness/replay/spans/spans.h"
 #include "targets/node/record.h"
 
@@ -61,8 +62,7 @@ static int repeat_simulated(struct cli *c, struct replay *r, repeat_function *re
         return cli_fail(EXIT_USAGE, c, &e);
     r->has_other_target = c->given[OPTION_TARGET];
     if (r->has_other_target) r->options.target = c->given[OPTION_TARGET];
-    replay_restore_target(r);
-    if (prepare_process(&r->options, &e)) return cli_fail(EXIT_USAGE, c, &e);
+    if (replay_restore_target(r, &e) || prepare_process(&r->options, &e)) return cli_fail(EXIT_USAGE, c, &e);
     catch_interrupts();
     return repeat(c, r);
 }
@@ -194,7 +194,10 @@ static int run_and_print(const struct cli *c, struct replay *r, struct runner *r
     if (wanted && !written) r->traced = (struct traced){TRACE_FAILED};
     if (status == 0) print_result(c, result, &r->options, c->quiet);
     if (r->traced.lines) fprintf(out, "trace    %s (%lu lines)\n", wanted ? wanted : r->trace, r->traced.lines);
-    if (r->options.output.disks_folder && written && !instead && status == 0)
+    bool has_disks = r->options.output.disks_folder && written && !instead && status == 0;
+    if (has_disks && secrets_exist() && !r->options.keep_disks)
+        fprintf(out, "disks    not saved, because they may hold secrets; add --keep-disks, or look with --shell\n");
+    else if (has_disks)
         fprintf(out, "disks    %s/*/disk\n", r->folder);
     return status;
 }
@@ -209,6 +212,7 @@ static int replay_to_end(struct cli *c, struct replay *r) {
     struct graph *g = wants_spans(c) ? graph_new(0, UINT64_MAX) : NULL;
     o->observers.interrupts = g ? &interrupt_at_once : &interrupt_count;
     if (!target_of(o->target)->runs_in_process) o->output.disks_folder = r->folder;
+    o->keep_disks = c->given[OPTION_KEEP_DISKS];
     if (g) o->keeps_tries = true;
     if (wants_pcap(c)) {
         o->output.pcap = true;

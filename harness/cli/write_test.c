@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "harness/run/drive/conceal.h"
 #include "harness/run/result/verdict.h"
 
 static void show_progress(uint64_t runs, double share_of_budget) {
@@ -47,7 +48,10 @@ int cli_write_test(const struct cli *c, const struct shrunk *s, uint64_t deadlin
     struct regression_test t = regression_test_make(s, &how);
     const struct regression *r = &t.facts;
     print_test(c, &t, ns_to_seconds(monotonic_ns() - start_ns));
-    int failed = file_replace(how.path, &t.text, e);
+    struct buffer text = {};
+    run_conceal_scenario(&s->options, bytes_of(t.text.data, t.text.size), &text);
+    int failed = file_replace(how.path, &text, e);
+    buffer_free(&text);
     *seed = t.seed;
     *out = json_pack("{s:o, s:I, s:I, s:I, s:b, s:s, s:I, s:o}", "check", json_text(r->check), "failed",
                      (json_int_t)r->failed, "tried", (json_int_t)r->tried, "seeds", (json_int_t)r->seeds, "weak",

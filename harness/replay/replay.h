@@ -73,8 +73,9 @@ int replay_open(struct replay *r, const char *store, const char *name, struct er
 void replay_close(struct replay *r);
 /* Sets options.cause to the cause with this number, or to the only one that contains this text. */
 int replay_choose_cause(struct replay *r, const char *choice, struct error *e);
-/* Uses the target file that was stored with the run. The program itself is not stored, and may have changed. */
-void replay_restore_target(struct replay *r);
+/* Uses the target file that was stored with the run. The program itself is not stored, and may have changed. Fails
+ * if a secret is missing. */
+int replay_restore_target(struct replay *r, struct error *e);
 int replay_load_history(const struct replay *r, struct history *h, struct error *e); /* loads that of the stored run */
 /* Like runner_run, but writes a trace to the run's folder or `instead`, and records the run in `g`. Each may be
  * NULL. If the stored run was interrupted, the replay is interrupted at the same time. */

@@ -11,8 +11,10 @@
 #include "harness/run/judge/judge.h"
 #include "harness/worlds/hosts/platform.h"
 #include "harness/worlds/hosts/programs.h"
+#include "harness/worlds/hosts/secret_digests.h"
 #include "harness/worlds/hosts/simulated/simulated.h"
 #include "harness/worlds/stops.h"
+#include "targets/target_secrets.h"
 
 /* Sets `run` to the name of the run in the database. A folder of an earlier release needs the store around it. */
 static struct rundb *open_folder(char *folder, bool read_only, char real[PATH_MAX], const char **run, struct error *e) {
@@ -173,14 +175,20 @@ static void find_target(struct replay *r) {
     free(name);
 }
 
-void replay_restore_target(struct replay *r) {
-    if (r->has_other_target) return;
+int replay_restore_target(struct replay *r, struct error *e) {
+    if (r->has_other_target) return 0;
     find_target(r);
     char *target = xformat("%s/" SIMULATED_TARGET_FILE, r->folder), path[PATH_MAX];
     struct error how;
-    if (programs_changed(r->folder, &how)) fprintf(stderr, "note: %s, so the replay may differ\n", how.text);
-    target_use_file(r->options.target, target);
+    if (target_use_file(r->options.target, target, e)) {
+        free(target);
+        return -1;
+    }
+
     const struct target *t = target_of(r->options.target);
+    if (secret_digests_compare(target_secrets(t), r->folder, &how) != SECRETS_SAME)
+        fprintf(stderr, "note: %s, so the replay may differ\n", how.text);
+    if (programs_changed(r->folder, &how)) fprintf(stderr, "note: %s, so the replay may differ\n", how.text);
     if (programs_moved(r->folder, t->folder, path))
         fprintf(
             stderr,
@@ -191,6 +199,7 @@ void replay_restore_target(struct replay *r) {
                 "note: there is no %s here, so harrow uses its copy %s; other files that it needs are not stored\n",
                 t->name, target);
     free(target);
+    return 0;
 }
 
 int replay_load_history(const struct replay *r, struct history *h, struct error *e) {
@@ -333,11 +342,14 @@ static int compare_runs(FILE *out, const struct replay *r, const struct run_resu
         return 0;
     }
     bool found_another = !same && print_changes(out, result, folder);
+    enum secrets_change secrets = secret_digests_compare(target_secrets(target), folder, NULL);
     const char *changed = !run_is_of_this_build(info)                       ? "the build of harrow"
                           : r->has_other_target                             ? "the target"
+                          : secrets == SECRETS_CHANGED                      ? "a secret"
                           : programs_moved(folder, target->folder, program) ? "the path of the target"
                           : found_another || is_changed                     ? "the program of the target"
                                                                             : NULL;
+    if (!same && !changed && secrets == SECRETS_UNKNOWN) changed = "a secret or the machine";
     if (!same && !changed) {
         fflush(out);
         fprintf(stderr,

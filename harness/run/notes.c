@@ -130,8 +130,14 @@ static bool has_secret(struct bytes text) {
     return found;
 }
 
+static bool has_secret_setting(const struct run_options *o) {
+    for (size_t i = 0; i < o->sets_count; i++)
+        if (has_secret(bytes_str(o->sets[i].value))) return true;
+    return has_secret(bytes_str(o->target + third_party_name_size(o->target)));
+}
+
 static void note_scenario(const struct runner *r, const struct attempt *a, struct run_result *out) {
-    if (has_secret(a->options.scenario_text)) notes_add(&out->notes, NOTE_SCENARIO_SECRET);
+    if (has_secret_setting(&a->options)) notes_add(&out->notes, NOTE_SCENARIO_SECRET);
     if (r->scenario->regression.is_weak) notes_add(&out->notes, NOTE_WEAK_TEST);
     note_byzantine_nodes(r, out);
     if (r->scenario->world.metrics.count && r->backend == BACKEND_SIMULATOR)
@@ -148,6 +154,8 @@ static void note_scenario(const struct runner *r, const struct attempt *a, struc
 static void note_course(const struct runner *r, struct run_result *out) {
     notes_extend(&out->notes, &r->world->caveats.notes);
     if (r->world->no_fuse && !r->world->real_time) notes_add(&out->notes, NOTE_PLAIN_DISKS);
+    if (r->world->real_time && secrets_exist() && out->verdict == VERDICT_INVALID && !r->options->keep_disks)
+        notes_add(&out->notes, NOTE_SECRET_DISKS);
     if (r->halt == HALT_CERTAIN) notes_add(&out->notes, NOTE_NO_RECOVERY);
     if (recovery_cut_final_short(r->recovery)) notes_add(&out->notes, NOTE_FINAL_OPERATIONS_CUT);
     if (out->is_over_budget) notes_add(&out->notes, NOTE_OVER_BUDGET);

@@ -3,8 +3,11 @@
  * time. */
 #include "harness/run/internal.h"
 
+#include <dirent.h>
+
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/secrets.h"
 #include "harness/run/command.h"
 #include "harness/run/facts/collect.h"
 #include "harness/run/judge/judge.h"
@@ -59,16 +62,33 @@ const char *runner_folder(const struct runner *r) {
     return r->folder;
 }
 
-/* Deletes the nodes' disks, which take most of a run's space and which no report needs. */
+/* Removes the folders in this one. A run's own results are files, so programs have filled these. */
+static void remove_subfolders(const char *folder, const char *prefix) {
+    DIR *list = opendir(folder);
+    for (const struct dirent *entry; list && (entry = readdir(list));) {
+        bool is_own = strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0;
+        char *path = xformat("%s/%s", folder, entry->d_name);
+        if (is_own && strncmp(entry->d_name, prefix, strlen(prefix)) == 0 && is_folder(path)) folder_remove(path);
+        free(path);
+    }
+    if (list) closedir(list);
+}
+
+/* Deletes the nodes' disks, which take most of a run's space and which no report needs. With secrets, also deletes
+ * the other places where programs write: copies of disks, the volumes in memory, and the files of test commands. */
 static void remove_disks(const struct runner *r) {
     static const char *const names[] = {"data", "disk", "disk.image"};
     for (uint32_t node = 0; node < r->scenario->world.nodes; node++) {
+        char *folder = xformat("%s/%s", r->folder, node_name(node).text);
         for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-            char *path = xformat("%s/%s/%s", r->folder, node_name(node).text, names[i]);
+            char *path = xformat("%s/%s", folder, names[i]);
             folder_remove(path);
             free(path);
         }
+        if (secrets_exist()) remove_subfolders(folder, "");
+        free(folder);
     }
+    if (secrets_exist()) remove_subfolders(r->folder, ".tests");
 }
 
 /* A world that stays for the next run must have no open files in the directory of this one, such as captures. */
@@ -77,9 +97,10 @@ static void release_world(struct runner *r) {
 }
 
 static void clean_up_run(struct runner *r, bool failed) {
-    if (r->world) r->world->discards_disks = !failed && !r->options->keep_disks;
+    bool keeps_disks = r->options->keep_disks || (failed && !secrets_exist()); /* nothing can mask a disk */
+    if (r->world) r->world->discards_disks = !keeps_disks;
     release_world(r);
-    if (backend_is_real_time(r->backend) && !failed && !r->options->keep_disks) remove_disks(r);
+    if (backend_is_real_time(r->backend) && r->folder && !keeps_disks) remove_disks(r);
     record_remove_scratch(r);
     injector_free(&r->injector);
     last_calls_free(&r->calls);

@@ -61,6 +61,8 @@ struct known_steps { /* takes the place of a trial; see step_trial.c */
     uint32_t refused; /* mask of the steps of `txn` that the target lacks, although its file allows them */
 };
 
+#define PRAGMA "-- harrow:" /* begins a scenario's line that sets command-line options */
+
 struct run_options {
     const char *scenario_name; /* names the scenario in messages and the run database */
     struct bytes scenario_text;

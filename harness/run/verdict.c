@@ -1,6 +1,7 @@
 /* Passes the facts of a finished run to the judge, and turns the results of the checks into the result of the run. */
 #include "harness/run/result/verdict.h"
 #include "checkers/work_clock.h"
+#include "harness/run/drive/conceal.h"
 #include "harness/run/facts/collect.h"
 #include "harness/run/internal.h"
 #include "harness/run/judge/judge.h"
@@ -86,6 +87,7 @@ void judge_run(struct runner *r, struct run_result *out) {
                                                       .expected_check = expected_check(r),
                                                       .followed_cause = cause,
                                                       .tolerates_slowness = r->options->tolerates_slowness});
+    run_conceal_history(r, &c);
 
     out->is_regression = r->scenario->regression.cause;
     out->is_over_budget = r->stop->is_over_budget;

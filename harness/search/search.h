@@ -16,9 +16,8 @@
 
 #define SEED_MAX ((uint64_t)INT64_MAX) /* the largest integer that jansson and SQLite store exactly */
 #define JOBS_MAX 256u
-#define SETS_MAX 64u        /* --set options on one command line */
-#define PRAGMA "-- harrow:" /* begins a scenario's line that sets command-line options */
-#define HERE "{here}"       /* in the target of such a line, it stands for the scenario's directory */
+#define SETS_MAX 64u  /* --set options on one command line */
+#define HERE "{here}" /* in the target of a PRAGMA line, it stands for the scenario's directory */
 
 struct seed_range {
     uint64_t first, last; /* inclusive */

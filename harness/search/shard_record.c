@@ -7,7 +7,9 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "harness/run/drive/conceal.h"
 #include "harness/run/facts/fields.h"
+#include "targets/target_secrets.h"
 
 #define CUT_MARK " (cut)\n"
 #define RESUME_CURE "remove its directory, or choose another --out"
@@ -238,8 +240,13 @@ static void add_target_files(struct shard *s, const struct run_options *o) {
 
 void shard_add_input(struct shard *s, const struct run_options *o) {
     if (!s) return;
-    s->inputs = hash_bytes(o->scenario_text, s->inputs + 1);
-    if (target_of(o->target)->text.size) s->inputs = hash_bytes(target_of(o->target)->text, s->inputs);
+    struct buffer scenario = {}, target = {}; /* a hash of their secrets would give a weak password away */
+    run_conceal_scenario(o, o->scenario_text, &scenario);
+    target_conceal(target_of(o->target), &target);
+    s->inputs = hash_bytes(bytes_of(scenario.data, scenario.size), s->inputs + 1);
+    if (target.size) s->inputs = hash_bytes(bytes_of(target.data, target.size), s->inputs);
+    buffer_free(&scenario);
+    buffer_free(&target);
     if (shard_is_part(s)) add_target_files(s, o);
 }
 

@@ -86,7 +86,7 @@ end
 
 --| @term secrets
 --| In a Compose file, `secrets` and `configs` become read-only files, from `file`, `content` or `environment`.
---| harrow [masks](kubernetes.md#secrets) the values of secrets.
+--| harrow keeps the values of secrets [out of its results](runs.md#secrets).
 --| @alias configs
 local function file_mount(project, service, key, given, folder)
   local declared, target = (project[key] or {})[given.source], given.target or given.source

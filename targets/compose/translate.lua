@@ -224,7 +224,7 @@ for _, service in pairs(services) do
   translate_dependencies(project, services, service)
 end
 core.module "targets/compose/networks" (project, services)
-file.secrets = target_text.with_secrets(file.secrets, core.module "targets/compose/mounts" (project, services))
+local secrets = core.module "targets/compose/mounts" (project, services)
 findings.stop_if_refused() -- before the images, which may take minutes to fetch
 
 local start_limit = START_LIMIT
@@ -246,6 +246,7 @@ for _, service in pairs(services) do
 end
 findings.stop_if_refused()
 
+file.secrets = target_text.with_secrets(file, secrets)
 file.doc = file.doc or "the services of a Compose file"
 if file.uses_names == nil then file.uses_names = true end
 file.start_limit = file.start_limit or math.min(start_limit, START_LIMIT_MAX)

@@ -2,11 +2,20 @@
 -- A `workload` is as in translate.lua. targets/shipped/lib/pod.lua replaces <pod:name> and the like for each pod.
 local core = ...
 local findings = core.module "targets/translation/findings"
+local files = core.module "targets/kubernetes/files"
 local objects = core.module "targets/kubernetes/objects"
 local values = core.module "targets/kubernetes/values"
-local sources = { secrets = {} } -- the values of the Secrets that containers refer to, by NAME/KEY
+local sources = {}
+local secrets = {} -- the values of the Secrets that containers refer to, by NAME/KEY
 
 local MACHINE = { cpu = "2", memory = "4Gi", ["ephemeral-storage"] = "16Gi" } -- for a container without limits
+local UNUSED_BYTES_MAX = 256 << 10 -- of all Secrets that no pod uses; they become a part of the target file
+
+local function add_secret(namespace, name, key, text)
+  local label = name .. "/" .. key
+  if (secrets[label] or text) ~= text then label = namespace .. "/" .. label end
+  if not text:find("%z") then secrets[label] = secrets[label] or text end -- no container gets a binary value
+end
 
 -- Returns the keys and values of a ConfigMap or a Secret. If there is none, `reference` must be optional.
 function sources.data(workload, kind, reference)
@@ -23,12 +32,31 @@ function sources.data(workload, kind, reference)
     data[key] = base64.decode((text:gsub("[\r\n]", ""))) or values.refuse(encoded, key, "expected base64")
   end
   for key, text in pairs(object.stringData or kind == "ConfigMap" and object.data or {}) do data[key] = text end
-  for key, text in pairs(kind == "Secret" and data or {}) do
-    local label = name .. "/" .. key
-    if (sources.secrets[label] or text) ~= text then label = workload.namespace .. "/" .. label end
-    sources.secrets[label] = not text:find("%z") and text or nil -- no container gets a binary value
-  end
+  for key, text in pairs(kind == "Secret" and data or {}) do add_secret(workload.namespace, name, key, text) end
   return data
+end
+
+-- Returns the values of all Secrets. One that no pod refers to may still have the password that a pod has in a plain
+-- variable or in a ConfigMap. Helm's records of releases are large, and no program has them.
+function sources.all_secrets()
+  local room = UNUSED_BYTES_MAX
+  for _, object in ipairs(files.objects) do
+    local counts = object.kind == "Secret" and values.text_at(object.root, "type") ~= "helm.sh/release.v1"
+    for _, part in ipairs(counts and { "data", "stringData" } or {}) do
+      for _, field in ipairs(values.field_at(object.root, part) or {}) do
+        local text = field.key and field.value or ""
+        text = part == "data" and base64.decode((text:gsub("[\r\n]", ""))) or text
+        local is_new = secrets[("%s/%s"):format(object.name, field.key)] ~= text and core.can_mask(text)
+        if is_new and #text > room then
+          findings.note("harrow does not mask the Secret %s, which is large and which no pod uses", object.name)
+        elseif is_new then
+          room = room - #text
+          add_secret(object.namespace or "default", object.name, field.key, text)
+        end
+      end
+    end
+  end
+  return secrets
 end
 
 -- Returns the value, unless it has a NUL.

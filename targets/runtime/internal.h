@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/lua/schema.h"
+#include "base/secret_references.h"
 #include "targets/own_code.h"
 #include "targets/runtime/client_events.h"
 #include "targets/runtime/schema/tests_field.h"
@@ -46,6 +47,7 @@ struct third_party_target {
     struct known_causes known;
     struct tests_field tests;
     const char **allowed_failures; /* NULL if the file has no such field; otherwise it ends with NULL */
+    struct secret_set secrets;
     bool has_shape;
     struct kinds {                /* zeroed if the file has no such field */
         struct services smallest; /* a service for each kind, in the smallest cluster */
@@ -208,7 +210,7 @@ int step_probe_call(lua_State *L); /* takes a struct work, and sets its result *
 void routes_read(const struct schema_reader *r, struct third_party_target *t);
 
 /* secrets_field.c. The second lets the items match masked messages. */
-void secrets_read(const struct schema_reader *r, void *unused);
+void secrets_read(const struct schema_reader *r, void *target);
 void secrets_mask_allowed_failures(struct third_party_target *t);
 
 /* services.c. If the file's table on top of the stack has `services`, adds the fields that they stand for. */

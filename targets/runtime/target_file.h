@@ -97,7 +97,8 @@ struct third_party_target;
  * line. A required file that the text does not contain is taken from the shipped ones in targets/lib. */
 struct third_party_target *third_party_load(const char *file_name, struct bytes text, struct error *e);
 void third_party_free(struct third_party_target *t);
-struct bytes third_party_source(const struct third_party_target *t); /* its text, with all files that it requires */
+struct secret_set *third_party_secrets(struct third_party_target *t); /* base/secret_references.h */
+struct bytes third_party_source(const struct third_party_target *t);  /* its text, with all files that it requires */
 /* Returns a warning that this process has printed about the file, or NULL after the last. `t` may be NULL. */
 const char *third_party_warning(const struct third_party_target *t, size_t number);
 const char *third_party_name(const struct third_party_target *t); /* the file's name without folder and .lua */

@@ -26,10 +26,13 @@ function target_text.shorten(name, taken)
   return short
 end
 
--- Returns the field `secrets`: those that the user has given in x-harrow, and those that the translation has found.
-function target_text.with_secrets(given, found)
+-- Returns the field `secrets`: those that the user has given in x-harrow, those that the translation has found, and the
+-- passwords in the variables of the services.
+function target_text.with_secrets(file, found)
+  local given = file.secrets
   if given ~= nil and type(given) ~= "table" then return given end -- the target file's reader refuses it
   for key, value in pairs(given or {}) do found[found[key] and "x-harrow/" .. key or key] = value end
+  core.module "targets/translation/passwords" (file.services, found)
   return next(found) and found
 end
 

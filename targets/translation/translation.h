@@ -1,8 +1,9 @@
 /* Compose files and Kubernetes manifests as targets. Lua code turns them into the text of an ordinary target file with
- * `services`. A stored run keeps this text, so it replays without them, and no other code knows their fields.
+ * `services`. No other code knows their fields. A stored run keeps this text, and needs them only for its secrets.
  *
  *   formats.lua      chooses the translation: ../compose/ or ../kubernetes/
  *   findings.lua     collects what a translation refuses and ignores
+ *   passwords.lua    finds the secrets in plain variables
  *   target_text.lua  writes the target file */
 #pragma once
 

@@ -343,9 +343,9 @@ static void trace_passage(struct kernel *k, enum packet_event event, struct pass
         k->events->describe_link(k->events->ctx, link_end(k, p.from, p.protocol, p.from_port),
                                  link_end(k, p.to, p.protocol, p.to_port), &line);
     buffer_printf(&line, ": %s", p.what);
-    if (p.data.size) buffer_printf(&line, "%zu bytes %08x ", p.data.size, (uint32_t)hash_bytes(p.data, 0));
     struct buffer masked = {0};
-    p.data = secrets_hidden(p.data, &masked);
+    p.data = secrets_hidden(p.data, &masked); /* before the hash, which would give a weak password away */
+    if (p.data.size) buffer_printf(&line, "%zu bytes %08x ", p.data.size, (uint32_t)hash_bytes(p.data, 0));
     for (size_t i = 0; i < p.data.size && i < PAYLOAD_SHOWN_BYTES; i++)
         buffer_append(&line, p.data.data[i] >= ' ' && p.data.data[i] <= '~' ? (const char *)&p.data.data[i] : ".", 1);
     trace(k, "%.*s", (int)line.size, (const char *)line.data);

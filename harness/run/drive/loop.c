@@ -5,6 +5,7 @@
 #include "harness/run/drive/drive.h"
 
 #include "base/clock.h"
+#include "base/secrets.h"
 
 #define TAG_ISSUE_NOW 1u
 #define TAG_TIMER 2u
@@ -109,6 +110,7 @@ static void trace_invocation(const struct runner *r, uint32_t op) {
     for (size_t i = 0; i < line.size; i++)
         if (line.data[i] < ' ') line.data[i] = '.';
     buffer_append(&line, "", 1);
+    secrets_hide(line.data, line.size);
     world_trace(r->world, (char *)line.data);
     buffer_free(&line);
 }

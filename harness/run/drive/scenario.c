@@ -1,6 +1,8 @@
 /* Loads the scenario of a run, and answers its questions about the target. */
 #include "harness/run/run.h"
 
+#include "base/secret_references.h"
+#include "harness/run/drive/conceal.h"
 #include "targets/target.h"
 
 struct asked_target { /* what a scenario asks about while it loads */
@@ -74,7 +76,14 @@ static struct script *load_script(const struct run_options *o, struct unknown_ke
                                 .name_capabilities = capabilities_offered(target, backend) & FAULT_DYNAMIC_NAMES,
                                 .messages = messages,
                                 .messages_count = messages ? MESSAGE_KINDS_MAX : 0};
-    return script_load(o->scenario_name, o->scenario_text, &so, e);
+    if (!has_secret_reference(o->scenario_text)) return script_load(o->scenario_name, o->scenario_text, &so, e);
+
+    struct buffer text = {};
+    struct script *s = run_resolve_scenario(o, &text, e)
+                           ? NULL
+                           : script_load(o->scenario_name, bytes_of(text.data, text.size), &so, e);
+    buffer_free(&text);
+    return s;
 }
 
 struct script *run_load_script(const struct run_options *o, struct error *e) {

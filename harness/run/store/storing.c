@@ -11,6 +11,8 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/lua/bundle.h"
+#include "base/secrets.h"
+#include "harness/run/drive/conceal.h"
 #include "harness/run/facts/store.h"
 #include "harness/run/judge/judge.h"
 #include "harness/run/result/services.h"
@@ -111,11 +113,23 @@ static uint32_t steps_of_json(const json_t *names) {
     return steps;
 }
 
+/* A parameter's default may be a secret. Parameters are only shown; a replay takes them from the scenario. */
+static void mask_parameters(json_t *parameters) {
+    const char *name;
+    json_t *value;
+    json_object_foreach(parameters, name, value) {
+        char *text = xstrdup(json_is_string(value) ? json_string_value(value) : "");
+        if (secrets_hide(text, strlen(text))) json_string_set(value, text);
+        free(text);
+    }
+}
+
 static char *options_json(const struct runner *r) {
     const struct run_options *o = r->options;
     json_t *sets = json_object();
     for (size_t i = 0; i < o->sets_count; i++) json_object_set_new(sets, o->sets[i].key, json_text(o->sets[i].value));
     json_t *parameters = json_loads(r->scenario->options_json ? r->scenario->options_json : "{}", 0, NULL);
+    mask_parameters(parameters);
     const struct world_config *w = &r->scenario->world;
     json_t *regions = regions_json(&w->regions, w->nodes);
     json_t *root = json_pack("{s:I, s:b, s:I, s:b, s:I, s:b, s:I, s:o, s:o, s:o}", "time_ns", (json_int_t)o->time_ns,
@@ -163,10 +177,12 @@ static char *options_json(const struct runner *r) {
 
 static struct run_info make_run_row(const struct runner *r) {
     const struct run_options *o = r->options;
+    struct buffer text = {};
+    run_conceal_scenario(o, o->scenario_text, &text);
     struct run_info info = {
         .scenario = safe_scenario_name(o->test_file ? o->test_file : o->scenario_name),
         .scenario_path = xstrdup(o->scenario_name),
-        .scenario_text = xcalloc(o->scenario_text.size + 1, 1),
+        .scenario_text = buffer_text(&text),
         .target = xstrdup(o->target),
         .world = xstrdup(o->world),
         .mutant = xstrdup(o->mutant ? o->mutant : ""),
@@ -177,7 +193,6 @@ static struct run_info make_run_row(const struct runner *r) {
         .detail = xstrdup(""),
         .started_at = utc_now("%Y-%m-%dT%H:%M:%SZ"),
     };
-    if (o->scenario_text.size) memcpy(info.scenario_text, o->scenario_text.data, o->scenario_text.size);
     info.run = new_run_id(info.scenario);
     return info;
 }
@@ -200,6 +215,9 @@ static bool is_taken(struct rundb *s, const char *run) {
  *| Besides [the report, the history and the logs](runs.md), the directory can have these files:
  *|
  *| - `n1/disk`: the node's disk at the end. It is kept only if the run is invalid or aborted, or with `--keep-disks`.
+ *|   A target with [secrets](runs.md#secrets) always needs that option.
+ *| - `target.lua`: in simulated time, a copy of the target file, with references in place of its secrets.
+ *| - `secrets.json`: the names and keyed digests of those secrets, so that a replay can say which have changed.
  *| - `trace-2.txt`: the trace of a repetition that differed.
  *| - `n1/log-replay`: the node's output in the latest replay.
  *| - `n1/recording-1`: a recording of the node, with [`--record`](worlds.md#repeating-a-run) in the local world.
@@ -251,6 +269,7 @@ void record_progress(struct runner *r) {
     uint64_t wall = monotonic_ns();
     if (wall - r->record->wall_stored_ns < STORE_INTERVAL_NS) return;
     r->record->wall_stored_ns = wall;
+    if (run_history_has_secrets(r)) return; /* SQLite would keep them in free pages */
 
     struct history part = *r->history;
     uint32_t most = STORE_OPS_MIN + r->record->more_ops;
@@ -518,6 +537,8 @@ int run_write_report(struct rundb *s, const struct run_info *info, const struct 
     char *command = run_replay_command(&o);
     struct script *script = run_load_script(&o, NULL);
     struct check_result *marked = with_custom_marks(checks, checks_count, script);
+    char *doc = script && script_scenario(script)->doc ? xstrdup(script_scenario(script)->doc) : NULL;
+    if (doc) secrets_hide(doc, strlen(doc));
     struct report_input in = {
         .run = info,
         .rundb = s,
@@ -525,12 +546,13 @@ int run_write_report(struct rundb *s, const struct run_info *info, const struct 
         .checks = marked,
         .checks_count = checks_count,
         .nodes = run_info_nodes(info),
-        .doc = script ? script_scenario(script)->doc : NULL,
+        .doc = doc,
         .replay_command = command,
         .folder = folder,
         .main_ns = run_info_main_ns(info),
     };
     int failed = export_history(folder, h, script, e) ? -1 : report_html(&in, path, path_size, warning, e);
+    free(doc);
     free(marked);
     script_free(script);
     free(command);

@@ -190,6 +190,7 @@ static void trace_completion(const struct world *w, const struct completion *don
                   history_status_names[done->status]);
     history_value_print(h, done->result, &line);
     buffer_printf(&line, "%s%s", done->error == NO_STRING ? "" : " ", history_text(h, done->error));
+    secrets_hide(line.data, line.size);
     world_trace(w, (char *)line.data);
     buffer_free(&line);
 }

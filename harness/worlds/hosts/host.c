@@ -124,7 +124,7 @@ void host_close_nodes(struct host *h, const char *temporary) {
         for (size_t i = 0; i < HOST_OPENED_FILES_MAX; i++) free(n->opened[i].path);
     }
     const char *folder = h->user.world->discards_files ? NULL : h->user.config->output.folder;
-    if (folder) programs_save(&h->programs, folder, temporary, h->user.target->folder);
+    if (folder) programs_save(&h->programs, folder, temporary, h->user.target->folder, h->fills_cache);
     if (folder && h->libraries && h->programs.count && h->files == &local_files) save_platform(h, temporary);
     json_decref(h->libraries);
     programs_free(&h->programs);

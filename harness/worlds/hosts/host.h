@@ -212,6 +212,7 @@ struct host {
     json_t *libraries;        /* those of `programs`, see platform.h; NULL if they are not recorded */
     const char *reads_below;  /* in simulated time, `programs` also gets what they read below this folder; or NULL */
     struct buffer *missing;   /* in simulated time, gets a line for each absolute path that was not found; or NULL */
+    bool fills_cache;         /* its output folder is in the cache of disks, which must notice a changed secret */
     char stray_data[640];     /* the warning that a node wrote data outside its folder, or "" */
     struct channel_hub *hub;  /* holds the connections of harrow's wire protocol; NULL if it is unsupported */
     struct uv_loop_s *loop;   /* NULL in simulated time, like the switch */

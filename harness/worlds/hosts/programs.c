@@ -13,6 +13,7 @@
 
 #include "base/file.h"
 #include "base/program.h"
+#include "base/secrets.h"
 #include "nemesis/process/process.h"
 #include "targets/image/image.h"
 
@@ -20,11 +21,14 @@
  *| How a replay notices that a program has changed.
  *|
  *| `harrow replay` tells you if a program, a script or a file copied from `/run` has changed since the run, because
- *| `program.txt` in the run directory records their hashes.
+ *| `program.txt` in the run directory records their hashes. harrow hashes a file of up to 512 KiB with
+ *| its secrets masked.
  *|
  *| In simulated time, `program.txt` also has the hashes of the files that were read from the target file's
  *| directory. In real time, it lists a program that the target file runs, but not that program's child processes.
  *| `platform.json` omits, in real time, the libraries that a program loads while it runs. */
+
+#define MASKED_FILE_BYTES_MAX (512 << 10) /* as for the file of a secret; searching large programs would be slow */
 
 static struct programs *collected;
 
@@ -139,9 +143,26 @@ void programs_add_file(struct programs *all, int fd, const char *folder) {
 }
 
 /* Returns 0 for a file that cannot be read, such as one that a node made for itself. Accepts NULL. */
-static uint64_t hash_file(const char *path) {
+static uint64_t hash_plain_file(const char *path) {
     uint64_t hash;
     return path && file_hash(path, &hash) == 0 ? hash : 0;
+}
+
+/* The same, but with secrets masked: the hash of a file with a weak password would give it away. */
+static uint64_t hash_file(const char *path) {
+    struct stat st;
+    struct buffer text = {};
+    bool has_secret = path && secrets_exist() && stat(path, &st) == 0 && S_ISREG(st.st_mode) &&
+                      st.st_size <= MASKED_FILE_BYTES_MAX && file_read(path, MASKED_FILE_BYTES_MAX, &text) == 0 &&
+                      secrets_hide(text.data, text.size);
+    uint64_t hash = has_secret ? hash_bytes(bytes_of(text.data, text.size), 0) : hash_plain_file(path);
+    buffer_free(&text);
+    return hash;
+}
+
+/* The cache has plain hashes, and so have the runs of releases up to 0.7.0. */
+static bool has_hash(const char *path, uint64_t hash) {
+    return hash_plain_file(path) == hash || (secrets_exist() && hash_file(path) == hash);
 }
 
 /* Returns the path without links, which the caller frees. Frees `path`. */
@@ -180,7 +201,8 @@ bool program_hash(const char *name, uint64_t *hash) {
     return exists || size > 0;
 }
 
-void programs_save(const struct programs *all, const char *folder, const char *temporary, const char *here) {
+void programs_save(const struct programs *all, const char *folder, const char *temporary, const char *here,
+                   bool is_private) {
     if (!all->count) return;
     char *file = xformat("%s/" PROGRAMS_FILE, folder);
     FILE *out = fopen(file, "we");
@@ -200,7 +222,11 @@ void programs_save(const struct programs *all, const char *folder, const char *t
         size_t before = written.count;
         programs_add_path(&written, path);
         if (written.count > before)
-            fprintf(out, "%016lx %s%s%s\n", lasts ? hash_file(path) : 0, path, named ? "\t" : "", named ? name : "");
+            fprintf(out, "%016lx %s%s%s\n",
+                    !lasts       ? 0
+                    : is_private ? hash_plain_file(path)
+                                 : hash_file(path),
+                    path, named ? "\t" : "", named ? name : "");
         free(path);
     }
     if (out && here && !strchr(here, '\n')) fprintf(out, "%016x %s/\n", 0u, here);
@@ -246,7 +272,7 @@ bool programs_changed(const char *folder, struct error *how) {
         char *name = strchr(path, '\t');
         if (name) *name++ = 0;
         char *found = name ? program_find(name) : xstrdup(path);
-        changed = image_name_of(path) ? image_has_changed(path) : hash && hash_file(found) != hash;
+        changed = image_name_of(path) ? image_has_changed(path) : hash && !has_hash(found, hash);
         if (changed && how) describe_change(path, name, found, how);
         free(found);
     }

@@ -29,8 +29,9 @@ void programs_add_path(struct programs *all, const char *path);
 void programs_add_name(struct programs *all, const char *name);           /* adds what program_find finds */
 void programs_add_file(struct programs *all, int fd, const char *folder); /* only if it is below; "" is the root */
 /* Programs below `temporary`, which may be NULL, end with the run: they get the hash 0, and are never compared.
- * `here` is the target's folder, or NULL. */
-void programs_save(const struct programs *all, const char *folder, const char *temporary, const char *here);
+ * `here` is the target's folder, or NULL. The hashes cover secrets only if the folder `is_private`. */
+void programs_save(const struct programs *all, const char *folder, const char *temporary, const char *here,
+                   bool is_private);
 /* Returns whether a program of the run in `folder` has changed, or PATH leads to another one. `how` may be NULL. */
 bool programs_changed(const char *folder, struct error *how);
 /* Returns whether the target of the run in `folder` was in another folder than `here`. Sets `path` to it. Programs see

@@ -9,7 +9,7 @@
 #define FILE_BYTES_MAX (512u << 10) /* as for manifests */
 
 /*| @term masking [applications/compose-files]
- *| How harrow masks the values of Kubernetes Secrets, Compose's `secrets`, and the field `secrets` of a target file.
+ *| How harrow masks [secrets](runs.md#secrets) in the output of programs.
  *|
  *| It masks each value, each of its lines, and the values in lines such as `KEY=value`, `key: value`, `key value` and
  *| `db://user:password@host`. It finds them inside other text, with the escapes of JSON, C, URLs, XML and shells, and
@@ -26,8 +26,11 @@
  *| secret, or its asterisks. Causes are named after masking, so an entry of `known` cannot match a secret.
  *|
  *| A scenario gets masked results from operations and tasks. But once an operation has sent a secret, the results of
- *| operations stay as they are, and a note says so. `process.run` masks a program's standard error, and its standard
- *| output if it fails. In real time, harrow removes the nodes' files of assertions from the run directory.
+ *| operations stay as they are, and a note says so. harrow then stores the history only at the end of the run, with
+ *| references in place of secrets. It does the same if the scenario contains a secret.
+ *|
+ *| `process.run` masks a program's standard error, and its standard output if it fails. In real time, harrow removes
+ *| the nodes' files of assertions from the run directory.
  *|
  *| In packet captures, harrow masks each packet by itself, and does not correct the checksums.
  *| @alias mask redact */
@@ -40,27 +43,34 @@ static const char *const warnings[OUTCOMES] = {
     [UNREADABLE] = "harrow does not mask these secrets, because they are not readable files of at most 512 KiB",
 };
 
-static size_t add_file(const char *folder, const char *name) {
-    char *path = *name == '/' ? xstrdup(name) : xformat("%s/%s", folder, name);
+static size_t add_value(struct third_party_target *t, const char *key, struct bytes value) {
+    secret_set_add(&t->secrets, key, value);
+    return secrets_add(value);
+}
+
+static size_t add_file(struct third_party_target *t, const char *key, const char *name) {
+    char *path = *name == '/' ? xstrdup(name) : xformat("%s/%s", t->folder, name);
     struct buffer content = {0};
     size_t outcome = UNREADABLE;
     if (file_read(path, FILE_BYTES_MAX, &content) == 0 && content.size <= FILE_BYTES_MAX)
-        outcome = secrets_add(bytes_of(content.data, content.size));
+        outcome = add_value(t, key, bytes_of(content.data, content.size));
     buffer_free(&content);
     free(path);
     return outcome;
 }
 
-/* Adds the item on top of the stack, and pops it. */
-static size_t add_item(const struct schema_reader *r) {
+/* Adds the item on top of the stack, and pops it. Its key is below it. */
+static size_t add_item(const struct schema_reader *r, struct third_party_target *t) {
+    const char *key = luaL_tolstring(r->L, -2, NULL);
+    lua_insert(r->L, -2);
     bool is_file = lua_istable(r->L, -1);
     if (is_file) lua_getfield(r->L, -1, "file");
     if (!lua_isstring(r->L, -1)) schema_fail(r, r->field, "secrets: each item must be a string, or { file = PATH }");
 
     size_t size;
     const char *text = lua_tolstring(r->L, -1, &size);
-    size_t outcome = is_file ? add_file(state_of(r->L)->target->folder, text) : secrets_add(bytes_of(text, size));
-    lua_pop(r->L, is_file ? 2 : 1);
+    size_t outcome = is_file ? add_file(t, key, text) : add_value(t, key, bytes_of(text, size));
+    lua_pop(r->L, is_file ? 3 : 2);
     return outcome;
 }
 
@@ -73,7 +83,7 @@ static void warn(lua_State *L, const char *warning, char **names, size_t count) 
     buffer_free(&text);
 }
 
-void secrets_read(const struct schema_reader *r, void *unused) {
+void secrets_read(const struct schema_reader *r, void *target) {
     lua_State *L = r->L;
     if (!lua_istable(L, -1)) schema_fail(r, r->field, "secrets must be a table of values");
     size_t total = 0;
@@ -83,13 +93,17 @@ void secrets_read(const struct schema_reader *r, void *unused) {
     size_t counts[OUTCOMES] = {0};
     for (size_t i = 0; i < OUTCOMES; i++) names[i] = arena_alloc(r->memory, (total + 1) * sizeof **names);
     for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 2)) {
-        size_t outcome = add_item(r);
+        size_t outcome = add_item(r, target);
         const char *prefix = lua_type(L, -1) == LUA_TSTRING ? "" : "item ", *key = luaL_tolstring(L, -1, NULL);
         const char *name = lua_pushfstring(L, "%s%s", prefix, key);
         names[outcome][counts[outcome]++] = arena_copy(r->memory, name, strlen(name) + 1);
     }
     for (size_t i = 0; i < OUTCOMES; i++)
         if (warnings[i] && counts[i]) warn(L, warnings[i], names[i], counts[i]);
+}
+
+struct secret_set *third_party_secrets(struct third_party_target *t) {
+    return &t->secrets;
 }
 
 void secrets_mask_allowed_failures(struct third_party_target *t) {

@@ -108,10 +108,10 @@ const struct schema_field target_fields[] = {
      *| @example warnings = { "authentication is turned off in this test" } */
     {"warnings", SCHEMA_ANY, .read = read_warnings},
     /*| @field Target.secrets table<string|integer, string|{ file: string }>
-     *| Values that harrow [replaces with asterisks](kubernetes.md#secrets) before it stores or shows any output.
+     *| Values that harrow [keeps out of its results](runs.md#secrets).
      *|
-     *| An item is a value, or `{ file = PATH }`, which keeps the value out of the run's copy of the target file. A
-     *| relative path starts at the target file's directory. Warnings call an item by its key.
+     *| An item is a value, or `{ file = PATH }`. A relative path starts at the target file's directory. Warnings and
+     *| references call an item by its key.
      *| @example secrets = { password = "correct horse" } */
     {"secrets", SCHEMA_ANY, .read = secrets_read},
     /*| @field Target.node fun(cluster: TargetCluster, node: Node): NodeCommand
@@ -744,6 +744,7 @@ void third_party_free(struct third_party_target *t) {
     free(t->shared);
     for (uint32_t i = 0; i < t->services.count; i++) free(t->service_details[i].file->shared);
     for (size_t i = 0; i < THIRD_PARTY_MOMENTS_MAX; i++) free(t->moments[i].text);
+    secret_set_free(&t->secrets);
     buffer_free(&t->text);
     arena_free(&t->memory);
     free(t);

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Secrets stay secret (docs/reference/kubernetes.md). Programs print planted values in many ways, and the test searches
+# Secrets stay secret (docs/reference/runs.md). Programs print planted values in many ways, and the test searches
 # all that harrow writes. tests/base/test_secrets.c has the escapes.
 # Tier: ci planted sim
 # Tier: ci real-time planted local
@@ -21,20 +21,18 @@ traces='quinc|Zebra|mango|Yak55|7175696e6365|cXVpbmNl|F1aW5jZ|xdWluY2'
 
 keep() { run "$@" && cat out.txt err.txt >>written/terminal; }
 
-# Only the files that the manual names for a replay have a value. grep also reads a database's free pages and its log.
-expect_no_leak() { # what, the names of those files
+# grep also reads a database's free pages and its log.
+expect_no_leak() {
     local file found=
     while read -r file; do
-        ! gzip -cdf "$file" | grep -aE "$traces" >/dev/null || found+=${file#store/*/}$'\n'
+        ! gzip -cdf "$file" | grep -aE "$traces" >/dev/null || found+=$file$'\n'
     done < <(find store written -type f)
-    found=$(sort -u <<<"$found" | xargs)
-    if [ "$found" = "$2" ]; then
-        ok "$world: $1"
+    if [ -z "$found" ]; then
+        ok "$world: no file has a value"
     else
-        not_ok "$world: $1" "$found"$'\n'"$(grep -raoE ".{0,40}($traces).{0,20}" store written --exclude=target.lua)"
+        not_ok "$world: no file has a value" "$found$(grep -raoE ".{0,40}($traces).{0,20}" store written)"
     fi
 }
-for_replay=$([ "$world" = local ] || echo target.lua)
 
 manifest() { # the end of the pod's script, and further objects
     cat <<'END'
@@ -132,7 +130,7 @@ END
     TOKEN=mangoYak55 keep run s.lua --target c.json --world "$world" --seed 1
     expect "$world: Compose's secrets are masked" grep -qE '^SAW x\*{14}x \*{10} \*{7}$' store/*/app/log
     expect_none "$world: a Compose secret's file is not copied" "$(grep -rl quince "$(dirname store/*/app)" || true)"
-    expect_no_leak "only the files for a replay have the values" "$for_replay"
+    expect_no_leak
 }
 
 # What a target file's functions pass on, and that masking changes no verdict.
@@ -155,7 +153,8 @@ local function leaky(fields)
       refuse = function() print(secret) return fail("no " .. secret) end,
       raise = function() error(("."):rep(1000) .. secret, 0) end,
       child = function()
-        local child = process.start { "sh", "-c", 'printf quince >&2; sleep 0.05; echo "&Zebra77" >&2; echo' }
+        local child = process.start { "sh", "-c", 'printf $0 >&2; sleep 0.05; echo "$1" >&2; echo', secret:sub(1, 6),
+          secret:sub(7) }
         return ok(child:receive())
       end,
     },
@@ -198,12 +197,12 @@ END
     keep run suite.lua --target ./allowed.lua --world "$world" --seed 1 --json
     expect_says "$world: allowed_failures may have a secret" \
         "$(jq -c '.. | objects | select(.allowed == true)' out.txt)" '"as \*{14}".*refused \*{14} today'
-    expect_no_leak "only the files for a replay have the value" "$for_replay"
 
     operations '{ { f = "write", key = "k", value = "quince&Zebra77" }, { f = "read", key = "k" } }' \
         'linearizable()'
     expect_said "$world: a scenario reads the secret that it has written" "$status" 'linearizable +valid' \
         'an operation sent a secret'
+    expect_no_leak
 }
 
 searches() {
@@ -221,7 +220,7 @@ searches() {
     expect "$world: a probe's output is masked before it is cut" grep -qE 'status 1: \*{8} ' store/*/report.html
 
     keep index
-    expect_no_leak "only the files for a replay have the values" "$for_replay"
+    expect_no_leak
 }
 
 "$1"

@@ -189,11 +189,11 @@ END
     expect_says "$1: a Service leads to a pod" "$saw" '^shop-[01]$'
     expect_says "$1: a pod has its own name" "$saw" '^SAW shop-1 by name$'
     expect_none "$1: no message, page or log has the Secret" \
-        "$(grep -rl hunter2 out.txt err.txt store --exclude=target.lua --exclude-dir='*.texts')"
+        "$(grep -rl hunter2 out.txt err.txt store)"
     [ "$1" = sim ] || return 0
-    mv m.yaml strict.yaml
     run replay last
-    expect_said "the run replays without the manifests" 0 same
+    expect_said "the run replays" 0 same
+    mv m.yaml strict.yaml
     suite_as_client
 }
 

@@ -432,6 +432,7 @@ static int make_cached_disk(struct preparer *w, uint8_t node, const struct third
     if (!failed) {
         w->host->reads_below = "";
         w->host->missing = &missing;
+        w->host->fills_cache = true;
     }
     failed = failed || (source && entry_copy(source, disk_of(w->host, node), e)) || fill_disk(w, node, p, e);
     if (!failed) w->host->ops->add_final_samples(w->host);

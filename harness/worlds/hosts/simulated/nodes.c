@@ -14,7 +14,10 @@
 
 #include "base/file.h"
 #include "base/program.h"
+#include "base/secrets.h"
+#include "harness/worlds/hosts/secret_digests.h"
 #include "nemesis/process/process.h"
+#include "targets/target_secrets.h"
 
 /*| @term process-mode [scenarios/simulated-kernel]
  *| The invariants and hunts of a bundled protocol with `process=true`.
@@ -215,7 +218,8 @@ static void save_disk(const struct simulated *s, uint8_t node) {
 
 void nodes_close(struct simulated *s) {
     host_close_nodes(&s->host, SIMULATED_FOLDER "/");
-    for (uint8_t i = 0; i < s->nodes && s->mounted && s->config->output.disks_folder; i++)
+    bool saves = s->mounted && s->config->output.disks_folder && !(secrets_exist() && s->world->discards_disks);
+    for (uint8_t i = 0; i < s->nodes && saves; i++)
         if (!is_extra_slot(s->host.user.slots, i)) save_disk(s, i);
     if (s->mounted) umount2(SIMULATED_FOLDER, MNT_DETACH);
 }
@@ -224,11 +228,16 @@ static const char *const standard_environment[] = {"PATH=" SIMULATED_PATH, "HOME
                                                    "PYTHONHASHSEED=0",     "TZ=UTC", NULL};
 
 static int save_target_for_replay(struct simulated *s, struct error *e) {
-    struct bytes text = s->host.user.target->text;
-    if (!s->config->output.folder || s->target_kept || !text.size) return 0;
+    const struct target *t = s->host.user.target;
+    if (!s->config->output.folder || s->target_kept || !t->text.size) return 0;
     s->target_kept = true;
     char *path = xformat("%s/" SIMULATED_TARGET_FILE, s->config->output.folder);
-    int failed = file_write(path, text) ? error_set(e, "cannot write %s: %s", path, strerror(errno)) : 0;
+    struct buffer text = {};
+    target_conceal(t, &text);
+    int failed = file_write(path, bytes_of(text.data, text.size))
+                     ? error_set(e, "cannot write %s: %s", path, strerror(errno))
+                     : secret_digests_save(target_secrets(t), s->config->output.folder, e);
+    buffer_free(&text);
     free(path);
     return failed;
 }

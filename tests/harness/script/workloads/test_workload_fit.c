@@ -20,7 +20,7 @@ static int without_append(void **state) {
           "return { doc = 'x', node = f, ready = f, open = f, operations = { read = f, write = f } }",
           file);
     fclose(file);
-    target_use_file(target = "plain", path);
+    target_use_file(target = "plain", path, &(struct error){""});
     return remove(path);
 }
 
