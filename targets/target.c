@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/embedded.h"
+#include "base/extensions.h"
 #include "base/file.h"
 #include "base/lua/bundle.h"
 #include "base/program.h"
@@ -45,7 +46,7 @@ static int read_file(const char *path, struct bytes *out, struct error *e) {
 static bool is_path(const char *spec) {
     size_t size = third_party_name_size(spec);
     return memchr(spec, '/', size) || memmem(spec, size, ".lua", strlen(".lua")) ||
-           has_yaml_extension(bytes_of(spec, size));
+           has_extension(bytes_of(spec, size), ".lua") || has_yaml_extension(bytes_of(spec, size));
 }
 
 static const struct embedded_file *shipped_file(const char *spec) {
@@ -396,7 +397,7 @@ static bool program_has_operation(const char *name) {
 /* A target file needs no extension, so a file without a shebang line is one if it loads. */
 static bool is_program(const struct target *t) {
     struct stat status; /* a pipe can be read only once */
-    if (!is_path(t->spec) || strstr(basename(t->name), ".lua") || is_translated(t->name)) return false;
+    if (!is_path(t->spec) || strcasestr(basename(t->name), ".lua") || is_translated(t->name)) return false;
     if (stat(t->name, &status) || !S_ISREG(status.st_mode)) return false;
     struct error ignored;
     struct bytes text = {0};

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 
 #include "base/embedded.h"
+#include "base/extensions.h"
 #include "base/file.h"
 
 #define MARGIN "--|" /* begins each line of an appended file */
@@ -51,8 +52,7 @@ static bool file_of_module(struct bytes name, char file[FILE_NAME_BYTES]) {
 }
 
 bool lua_bundle_is_experiment(const char *path) {
-    const char *dot = strrchr(path, '.');
-    return dot && (strcmp(dot, ".yaml") == 0 || strcmp(dot, ".yml") == 0 || strcmp(dot, ".json") == 0);
+    return has_yaml_extension(bytes_str(path));
 }
 
 /* Copies the name of an experiment's file. Returns false for another name, or one that leaves the folder. */

@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/extensions.h"
 #include "base/file.h"
 #include "checkers/harrow-check.h"
 #include "checkers/readings/readings.h"
@@ -173,8 +174,7 @@ static int load_run_folder(struct cli *c, struct check_state *k, struct error *e
 }
 
 static bool is_lua_file(const char *model) {
-    size_t size = model ? strlen(model) : 0;
-    return size > 4 && strcmp(model + size - 4, ".lua") == 0;
+    return model && has_extension(bytes_str(model), ".lua");
 }
 
 static int prepare_import(const struct cli *c, harrow_history *h, enum import_purpose purpose, struct error *e) {

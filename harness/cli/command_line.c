@@ -412,7 +412,7 @@ static char *locate_target(const char *spec, const char *scenario) {
     const char *slash = strrchr(scenario, '/');
     char *directory = slash ? xformat("%.*s", (int)(slash - scenario), scenario) : xstrdup(".");
     char *name = xformat("%.*s", (int)third_party_name_size(spec), spec);
-    bool is_plain_path = *name != '/' && !strstr(name, HERE) && (strchr(name, '/') || strstr(name, ".lua"));
+    bool is_plain_path = *name != '/' && !strstr(name, HERE) && (strchr(name, '/') || strcasestr(name, ".lua"));
     struct buffer out = {0};
     if (is_plain_path && access(name, F_OK) != 0 && folder_has(directory, name)) buffer_printf(&out, "%s/", directory);
     for (const char *at; (at = strstr(spec, HERE)); spec = at + strlen(HERE))

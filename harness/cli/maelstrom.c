@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "base/extensions.h"
+
 enum {
 #define FLAG(name, ...) FLAG_##name,
 #include "harness/cli/maelstrom.def"
@@ -189,14 +191,14 @@ static int run_test(const struct cli *c, const char *workload, uint64_t seed) {
 }
 
 static int check_test(const struct cli *c, const char *workload) {
-    const char *bin = c->given[FLAG_BIN], *suffix = bin ? strrchr(bin, '.') : NULL;
+    const char *bin = c->given[FLAG_BIN];
     if (!bin) return cli_usage(c, "test needs --bin FILE, the program of a node");
     if (*bad_variable.text) return cli_usage(c, "%s", bad_variable.text);
     if (word_is_among(workload, "sim local"))
         return cli_usage(c, "here -w is the workload, as in Maelstrom; write --world %s", workload);
     if (!word_is_among(workload, WORKLOADS))
         return cli_usage(c, "there is no workload \"%s\"; use one of: " WORKLOADS, workload);
-    if (strchr(bin, ':') || (suffix && strcmp(suffix, ".lua") == 0))
+    if (strchr(bin, ':') || has_extension(bytes_str(bin), ".lua"))
         return cli_usage(c, "the path of a node program cannot contain a colon or end in .lua; make a link to %s", bin);
     for (size_t i = 1; i < c->arguments_count; i++)
         if (!*c->arguments[i] || ends_in_backslash(c->arguments[i]))

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/extensions.h"
 #include "base/file.h"
 #include "base/secrets.h"
 #include "harness/replay/spans/spans.h"
@@ -100,8 +101,7 @@ static int check_otlp(const struct cli *c, struct error *e) {
 }
 
 static void write_otlp_file(const struct spans *s, const char *path, FILE *out) {
-    const char *extension = strrchr(path, '.');
-    bool as_lines = extension && strcmp(extension, ".jsonl") == 0;
+    bool as_lines = has_extension(bytes_str(path), ".jsonl");
     (as_lines ? otlp_write_lines : otlp_write)(s, out);
     if (!as_lines && !interrupt_count && ftello(out) > OTLP_LINE_BYTES_MAX)
         fprintf(stderr, "note     %s is one line of over 1 MiB; for a collector to read it, end its name in .jsonl\n",

@@ -82,7 +82,7 @@ bool image_is_path(const char *folder, const char *name) {
     char *path = xformat("%s/%s", folder, name);
     bool exists = is_folder(path) ? is_layout(path) : access(path, F_OK) == 0;
     free(path);
-    return exists || fnmatch(ARCHIVE_PATTERN, name, FNM_EXTMATCH) == 0;
+    return exists || fnmatch(ARCHIVE_PATTERN, name, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
 }
 
 /* The caller frees the result. image_find_entry has made sure that there is a cache. */
@@ -271,7 +271,7 @@ static int search_path(const char *path, struct archive_search *s, struct error 
     int failed = 0;
     for (int count = scandir(path, &files, NULL, alphasort), i = 0; i < count; free(files[i++])) {
         char *file = xformat("%s/%s", path, files[i]->d_name);
-        if (!failed && fnmatch(ARCHIVE_PATTERN, files[i]->d_name, FNM_EXTMATCH) == 0) failed = search_path(file, s, e);
+        if (!failed && fnmatch(ARCHIVE_PATTERN, files[i]->d_name, FNM_EXTMATCH | FNM_CASEFOLD) == 0) failed = search_path(file, s, e);
         free(file);
     }
     free(files);

@@ -33,8 +33,27 @@ local function documents_of(path)
   return values.documents(path, text, is_unread)
 end
 
+-- Returns NAME for NAME.harrow.yaml, and nil for the name of another file.
+local function name_of_settings(name)
+  local at = name:lower():find("%.harrow%.ya?ml$")
+  return at and name:sub(1, at - 1)
+end
+
+-- Returns the path of the file with the settings, which need not exist.
+local function find_settings()
+  local base = core.path:gsub("/+$", "")
+  if not core.list(base) then base = base:gsub("%.%a+$", "") end
+  local directory, own_name = base:match("^(.-)([^/]*)$")
+  local paths = {}
+  for _, name in ipairs(core.list(directory .. ".") or {}) do
+    paths[#paths + 1] = name_of_settings(name) == own_name and directory .. name or nil
+  end
+  if paths[2] then error(("both %s and %s have its settings; remove one of them"):format(paths[1], paths[2]), 0) end
+  return paths[1] or base .. ".harrow.yaml"
+end
+
 --| @term settings-file [kubernetes/manifests]
---| The file `NAME.harrow.yaml` beside the manifests `NAME.yaml` or `NAME/`, which has
+--| The file `NAME.harrow.yaml` or `NAME.harrow.yml` beside the manifests `NAME.yaml` or `NAME/`, which has
 --| [harrow's settings](kubernetes.md#settings-for-harrow) for them.
 --|
 --| Its only key is `x-harrow`, with the fields of a target file that need no Lua function. `services` has
@@ -44,9 +63,7 @@ end
 --| `without` at the top lists objects to leave out, as `KIND` or `KIND/NAME`. In a service, it lists containers and
 --| init containers to leave out.
 local function read_settings()
-  local base = core.path:gsub("/+$", "")
-  if not core.list(base) then base = base:gsub("%.%a+$", "") end
-  local path = base .. ".harrow.yaml"
+  local path = find_settings()
   local documents = core.file_type(path) and documents_of(path) or {}
   if not documents[1] then return {}, path end
   local top = documents[1].by_key["x-harrow"]
@@ -105,7 +122,7 @@ local function read_directory(directory, subdirectories)
     local path = directory:gsub("/*$", "/", 1) .. name
     if core.list(path) then
       subdirectories[#subdirectories + 1] = not name:find("^%.") and path or nil
-    elseif name:find("%.harrow%.yaml$") then
+    elseif name_of_settings(name) then
       findings.note("harrow does not read %s; its settings belong beside the directory", path)
     elseif name:lower():find("%.ya?ml$") or name:lower():find("%.json$") then
       read_file(path, directory ~= core.path)

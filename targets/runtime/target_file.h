@@ -140,7 +140,6 @@ struct third_party_setting {
 };
 bool third_party_is_setting_name(const char *text, size_t size);
 const struct third_party_setting *third_party_settings_all(const struct third_party_target *t, size_t *count);
-bool has_yaml_extension(struct bytes path);     /* that of JSON counts, too */
 bool is_translated(const char *path);           /* it is a Compose file, or a file or directory of manifests */
 size_t third_party_name_size(const char *spec); /* returns the length of `spec` without its settings */
 /* Returns the settings for third_party_cluster: the values in `spec`, or else the defaults. Returns NULL and sets e for

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/extensions.h"
 #include "base/file.h"
 #include "base/lua/bundle.h"
 #include "base/secrets.h"
@@ -30,8 +31,7 @@
 static char *safe_scenario_name(const char *scenario) {
     const char *slash = strrchr(scenario, '/');
     char *name = xstrdup(slash ? slash + 1 : scenario);
-    size_t size = strlen(name);
-    if (size > 4 && strcmp(name + size - 4, ".lua") == 0) name[size - 4] = 0;
+    name[size_without_extension(name, ".lua")] = 0;
     if (lua_bundle_is_experiment(name)) *strrchr(name, '.') = 0;
     for (char *c = name; *c; c++)
         if (!isalnum((unsigned char)*c) && *c != '-') *c = '_';

@@ -36,7 +36,7 @@ static int add_side(struct compare *k, const char *name, const char *world, stru
     s->target =
         mutant ? keep_text(&k->memory, xformat("%s%s", protocol_of_mutant(base)->name, name + strlen(base))) : name;
     s->mutant = mutant ? mutant->id : "";
-    if (!is_bundled && strchr(name, '/') && !strstr(name, ".lua") && access(name, F_OK) != 0)
+    if (!is_bundled && strchr(name, '/') && !strcasestr(name, ".lua") && access(name, F_OK) != 0)
         return refuse_target(name, e);
     struct run_request one = k->request;
     one.options.target = s->target;

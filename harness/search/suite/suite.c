@@ -256,7 +256,7 @@ static void leave_out_required(struct suite *s, size_t first, const char *requir
 
 static bool is_scenario(const FTSENT *file) {
     if (file->fts_name[0] == '.') return false;
-    return fnmatch("*.lua", file->fts_name, 0) == 0 ||
+    return fnmatch("*.lua", file->fts_name, FNM_CASEFOLD) == 0 ||
            (file->fts_info == FTS_F && script_is_experiment(file->fts_path));
 }
 

@@ -4,6 +4,7 @@
 #include <libgen.h>
 #include <stdlib.h>
 
+#include "base/extensions.h"
 #include "base/file.h"
 #include "base/lua/bundle.h"
 
@@ -696,16 +697,6 @@ static char *absolute_directory_of(const char *file_name) {
     return result;
 }
 
-bool has_yaml_extension(struct bytes path) {
-    static const char *const extensions[] = {".yaml", ".yml", ".json"};
-    for (size_t i = 0; i < sizeof extensions / sizeof *extensions; i++) {
-        size_t size = strlen(extensions[i]);
-        if (path.size >= size && strncasecmp((const char *)path.data + path.size - size, extensions[i], size) == 0)
-            return true;
-    }
-    return false;
-}
-
 bool is_translated(const char *path) {
     return has_yaml_extension(bytes_str(path)) || (strchr(path, '/') && is_folder(path));
 }
@@ -722,8 +713,7 @@ struct third_party_target *third_party_load(const char *file_name, struct bytes 
     char *path = xstrdup(file_name);
     t->name = xstrdup(basename(path)); /* also of a directory that ends with a slash */
     free(path);
-    size_t size = strlen(t->name);
-    if (size > 4 && strcmp(t->name + size - 4, ".lua") == 0) t->name[size - 4] = 0;
+    t->name[size_without_extension(t->name, ".lua")] = 0;
     t->logs = *third_party_log_patterns(NULL);
     t->start_limit_ns = DEFAULT_START_LIMIT_NS;
     if (text.size) buffer_append(&t->text, text.data, text.size);

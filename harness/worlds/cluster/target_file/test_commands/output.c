@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/extensions.h"
 #include "base/secrets.h"
 #include "harness/worlds/cluster/target_file/test_commands/reports/reports.h"
 
@@ -148,8 +149,8 @@ static void read_own_reports(struct reading *r, const char *pattern) {
 
 /* Returns the file in a word such as report.xml or --junitxml=report.xml, or NULL. */
 static const char *named_report(const char *word) {
-    const char *extension = strrchr(word, '.'), *value = strrchr(word, '=');
-    return extension && strcmp(extension, ".xml") == 0 ? (value ? value + 1 : word) : NULL;
+    const char *value = strrchr(word, '=');
+    return has_extension(bytes_str(word), ".xml") ? (value ? value + 1 : word) : NULL;
 }
 
 static void read_all_reports(struct reading *r) {
