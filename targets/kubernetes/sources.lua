@@ -87,7 +87,7 @@ local function pod_field(workload, reference)
   if which == "annotations" then return annotations[key] or "" end
 
   local known = { ["metadata.name"] = "<pod:name>", ["metadata.namespace"] = workload.namespace,
-    ["metadata.uid"] = "<pod:name>-<pod:address>", -- a new pod has another address
+    ["metadata.uid"] = "<pod:uid>",
     ["metadata.labels"] = lines_of(labels), ["metadata.annotations"] = lines_of(annotations),
     ["spec.serviceAccountName"] = workload.pod.serviceAccountName or workload.pod.serviceAccount or "default",
     ["status.podIP"] = "<pod:address>", ["status.podIPs"] = "<pod:address>",

@@ -143,6 +143,7 @@ int state_protect(struct state *s, lua_CFunction body, void *arg, struct error *
  *| @option address string = present -- its IPv4 address, which `process.move` changes
  *| @option folder string = present -- the path of its data directory, which is the disk that faults affect
  *| @option pod_name string -- in the function `node`: the name of its current pod, if that is not `name`
+ *| @option earlier_pods integer -- in the function `node`: how many pods it had before the current one, if any
  *| @option kind string -- the name of its kind or service, if the file has any
  *| @option number integer -- its number across all services. In a service, `id` counts only that service's nodes
  *| @option joins boolean = present -- true if it joins a running cluster in a membership change
@@ -164,6 +165,10 @@ static void add_nodes(lua_State *L, const struct third_party_cluster *c) {
         if (*c->nodes[i].pod_name) {
             lua_pushstring(L, c->nodes[i].pod_name);
             lua_setfield(L, -2, "pod_name");
+        }
+        if (c->nodes[i].earlier_pods) {
+            lua_pushinteger(L, c->nodes[i].earlier_pods);
+            lua_setfield(L, -2, "earlier_pods");
         }
         if (i < c->size - c->spares) {
             lua_pushvalue(L, -1);

@@ -66,6 +66,7 @@ struct third_party_node {
     char disk[512];   /* the folder for the files that node() returns; if empty, `folder` is used */
     char here[512];   /* cluster.here for its commands, if the node is on another machine; otherwise empty */
     char pod_name[POD_NAME_BYTES]; /* of its current pod, if that differs from its own name; otherwise empty */
+    uint32_t earlier_pods;         /* that it had before that one */
 };
 struct third_party_cluster {
     uint32_t size, spares; /* all places, and how many of the last ones have no founder */

@@ -6,7 +6,7 @@
  *   pending      running      the init containers have completed, or have started if they keep running
  *   running      ready        all containers run, and their probes say that they are ready
  *   ready        running      one of them has stopped, or has failed a probe
- *   any          pending      the power fails; after the reboot, the kubelet runs the init containers again
+ *   any          pending      the power fails; after the reboot, it has a new address, and its init containers run
  *   any          terminating  the pod is deleted
  *   terminating  gone         its last container has ended; until then, none of them restarts
  *
@@ -127,24 +127,33 @@ static int rename_pod(struct cluster *c, uint8_t node, struct error *e) {
     return host_rename(c->host, node, name, e);
 }
 
+/* An address belongs to the sandbox of a pod, and the usual network plugins give each new sandbox another one. */
+static void take_new_address(struct cluster *c, uint8_t node) {
+    const struct host_names *names = c->host->dynamic_names;
+    if (names && names->table.current[node]) node_move(c, node, &(struct fault_spec){.kind = FAULT_KILL});
+}
+
 /* A StatefulSet reuses the name of a pod that is gone (pkg/controller/statefulset/stateful_set_control.go). The other
  * controllers generate a new one (pkg/controller/controller_utils.go). Each pod gets a new address. */
 static int create(struct cluster *c, uint8_t node, struct error *e) {
     struct pod *pod = &c->node[node].pod;
     pod->state = POD_PENDING;
     pod->listed_until_ns = 0;
-    if (++pod->number == 1) return 0;
+    c->host->layout.nodes[node].earlier_pods = pod->number++;
+    if (pod->number == 1) return 0;
 
     bool keeps_name = pod_options_of(c, node)->owner == OWNER_STATEFUL_SET;
     if (!keeps_name && rename_pod(c, node, e)) return -1;
     world_log(&c->world, node, "starts as a new pod%s%s", keeps_name ? "" : ", ", c->host->layout.nodes[node].pod_name);
-    const struct host_names *names = c->host->dynamic_names;
-    if (names && names->table.current[node]) node_move(c, node, &(struct fault_spec){.kind = FAULT_KILL});
+    take_new_address(c, node);
     return 0;
 }
 
+/* No sandbox survives a reboot, so the kubelet makes a new one for the same pod (PodSandboxChanged in
+ * pkg/kubelet/kuberuntime/util/util.go). */
 int pod_before_start(struct cluster *c, uint8_t node, struct error *e) {
     struct pod *pod = &c->node[node].pod;
+    if (pod->silent_until_ns) take_new_address(c, node);
     pod->silent_until_ns = 0;
     return pod_options_of(c, node) && pod->state == POD_GONE ? create(c, node, e) : 0;
 }

@@ -1,5 +1,5 @@
 -- For the target files that harrow makes from Kubernetes manifests. What differs between the pods of a workload stands
--- in their description as <pod:name>, <pod:node>, <pod:index> or <pod:address>.
+-- in their description as <pod:name>, <pod:node>, <pod:index>, <pod:address> or <pod:uid>.
 local pod = {}
 
 local function fill(value, facts)
@@ -13,8 +13,9 @@ end
 -- Returns the function `node` of a service. `description` has the form of that function's result.
 function pod.node(description)
   return function(_, node)
-    return fill(description, { name = node.pod_name or node.name, node = node.name, index = tostring(node.id - 1),
-      address = node.address })
+    local name = node.pod_name or node.name
+    return fill(description, { name = name, node = node.name, index = tostring(node.id - 1), address = node.address,
+      uid = name .. "-" .. (node.earlier_pods or 0) })
   end
 end
 
