@@ -341,7 +341,8 @@ static int disk_read(struct disk *disk, uint32_t file, uint64_t offset, void *da
     if (!inode) return -EBADF;
     if (offset > inode->visible.size || size > inode->visible.size - offset) return -EIO;
     d->counters.reads++;
-    if (fault_occurs(d, d->condition.read_error_ppm, &d->counters.read_errors)) return -EIO;
+    if (fault_occurs(d, d->condition.read_error_ppm, &d->counters.read_errors))
+        return -disk_condition_errno(&d->condition);
     if (size) memcpy(data, inode->visible.data + offset, size);
     if (size && fault_occurs(d, d->condition.read_rot_ppm, &d->counters.bits_rotted)) {
         uint64_t bit = prng_below(d->prng, (uint64_t)size * 8);
@@ -365,7 +366,8 @@ static int disk_write(struct disk *disk, uint32_t file, uint64_t offset, const v
     struct sim_disk *d = (struct sim_disk *)disk;
     struct inode *inode = handle_inode(d->state, file);
     if (!inode) return -EBADF;
-    if (count_if(prng_chance(d->prng, d->condition.write_error_ppm), &d->counters.write_errors)) return -EIO;
+    if (count_if(prng_chance(d->prng, d->condition.write_error_ppm), &d->counters.write_errors))
+        return -disk_condition_errno(&d->condition);
     if (offset > SIM_FILE_BYTES_MAX || size > SIM_FILE_BYTES_MAX) return -EFBIG;
     int error = size ? check_space(d, inode, offset + size) : 0;
     if (count_if(error != 0, &d->counters.write_errors)) return error;
@@ -410,7 +412,7 @@ static int sync_finish(struct sim_disk *d, const struct sync_request *r) {
     }
     if (covered) changes_drop(inode, covered);
     inode->has_lost_writes |= failed;
-    if (failed) return -EIO;
+    if (failed) return -disk_condition_errno(&d->condition);
     if (inode->has_copies && !inode->changes_count && !inode->has_lost_writes) drop_copies(inode);
     make_name_durable(d->state, r->inode);
     return 0;
@@ -480,7 +482,7 @@ static int disk_sync_dir(struct disk *disk) {
     struct sim_disk_state *s = d->state;
     d->counters.syncs++;
     bool failed = count_if(prng_chance(d->prng, d->condition.sync_error_ppm), &d->counters.sync_errors);
-    if (failed) return -EIO; /* the changes stay unsynced */
+    if (failed) return -disk_condition_errno(&d->condition); /* the changes stay unsynced */
     if (fault_occurs(d, d->condition.sync_lie_ppm, &d->counters.syncs_lied)) return 0;
     for (size_t i = 0; i < s->name_changes_count; i++) name_change_apply(s, &s->name_changes[i]);
     s->name_changes_count = s->removed_bytes = 0;

@@ -159,9 +159,13 @@ disk.lie = fault("lie", "sync", 1, "sync_lie")
 --| Many systems read their files only when they start, so combine this fault with a restart.
 --| @arg who Who = "random" -- the nodes whose reads fail
 --| @option read Range<probability> = 0.05 -- the probability that a read fails
+--| @option errno integer = 5 -- the number of the error
 --| @option file string = all files -- a [pattern](faults.md#faults-of-some-files) for the files, such as `"*.wal"`
 --| @example all_of(disk.read_error(2, { read = 1 }), process.restart(2))
-disk.read_error = fault("read_error", "read", 0.05, "read_error")
+function disk.read_error(who, options)
+  local o = args.options_of("disk.read_error", options, { read = 0.05, errno = args.none, file = args.none })
+  return disturb("read_error", who, { read_error = o.read, errno = o.errno }, o.file)
+end
 
 --| @function disk.rot(who?, options?) -> Fault
 --| Makes reads return data with one flipped bit. The data on the disk does not change.
@@ -198,11 +202,14 @@ end
 --| @option sync Range<probability> = 0.05 -- the probability that a sync fails
 --| @option write Range<probability> = 0 -- the probability that a write fails
 --| @option read Range<probability> = 0 -- the probability that a read fails
+--| @option errno integer = 5 -- the number of the error, such as 28 for `ENOSPC` or 30 for `EROFS`
 --| @option file string = all files -- a [pattern](faults.md#faults-of-some-files) for the files, such as `"*.wal"`
 --| @example disk.error("leader", { sync = 0.5 })
 function disk.error(who, options)
-  local o = args.options_of("disk.error", options, { sync = 0.05, write = 0, read = args.none, file = args.none })
-  return disturb("error", who, { sync_error = o.sync, write_error = o.write, read_error = o.read }, o.file)
+  local o = args.options_of("disk.error", options,
+    { sync = 0.05, write = 0, read = args.none, errno = args.none, file = args.none })
+  return disturb("error", who, { sync_error = o.sync, write_error = o.write, read_error = o.read, errno = o.errno },
+    o.file)
 end
 
 --| @function disk.full(who?, options?) -> Fault

@@ -1,6 +1,7 @@
 /* Builds tables from the rows of faults.def, finds what a fault affects, and combines overlapping faults. */
 #include "nemesis/fault.h"
 
+#include <errno.h>
 #include <sys/param.h>
 
 const struct fault_kind_row fault_kinds[FAULT_KINDS] = {
@@ -184,6 +185,11 @@ struct disk_condition disk_condition_add(struct disk_condition a, struct disk_co
     a.member = COMBINE_##combination(a.member, b.member);
 #include "nemesis/faults.def"
     return a;
+}
+
+/* After one ENOSYS from FUSE, Linux would let all later syncs succeed without passing them on. */
+int disk_condition_errno(const struct disk_condition *c) {
+    return c->error_number && c->error_number != ENOSYS ? (int)c->error_number : EIO;
 }
 
 void link_condition_begin(struct link_condition *c, uint64_t now_ns) {

@@ -2,9 +2,11 @@
  *
  * A fault that names files is matched in each call, against the name that the file has then. So it follows renames, and
  * needs no state for each file. Without such a fault, no call looks at a name. */
+#include <fnmatch.h>
 #include <limits.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "nemesis/filesystem/internal.h"
@@ -20,6 +22,42 @@ void filesystem_add_view(struct filesystem *f, const char *source, const char *t
         f->views[f->views_count++] = (struct file_view){xstrdup(source), xstrdup(target + 1)};
     }
     pthread_mutex_unlock(&f->state);
+}
+
+/* Linux reuses the number of a namespace that is gone, so the latest name for a number counts. */
+void filesystem_add_container(struct filesystem *f, const char *name, ino_t uts_namespace) {
+    pthread_mutex_lock(&f->state);
+    size_t i = 0;
+    while (i < f->containers_count && f->containers[i].uts_namespace != uts_namespace) i++;
+    if (i < f->containers_count) {
+        free(f->containers[i].name);
+    } else {
+        ARRAY_ROOM(f->containers, f->containers_count, f->containers_capacity);
+        f->containers_count++;
+    }
+    f->containers[i] = (struct known_container){xstrdup(name), uts_namespace};
+    pthread_mutex_unlock(&f->state);
+}
+
+/* Returns the name of a thread's container, or NULL if that is not known. */
+static const char *container_of_thread(const struct filesystem *f, pid_t thread) {
+    char path[40];
+    struct stat st;
+    snprintf(path, sizeof path, "/proc/%d/ns/uts", (int)thread);
+    if (thread == ANY_CALLER || stat(path, &st)) return NULL;
+    for (size_t i = 0; i < f->containers_count; i++)
+        if (f->containers[i].uts_namespace == st.st_ino) return f->containers[i].name;
+    return NULL;
+}
+
+/* Returns whether the pattern begins with /NAME:/, and the thread is in another container than NAME. */
+static bool names_other_container(const struct filesystem *f, const char *pattern, pid_t thread) {
+    size_t colon = *pattern == '/' ? strcspn(pattern + 1, "/") : 0;
+    const char *own = colon && pattern[colon] == ':' ? container_of_thread(f, thread) : NULL;
+    if (!own) return false;
+    char named[FAULT_FILE_MAX];
+    snprintf(named, sizeof named, "%.*s", (int)colon - 1, pattern + 1);
+    return fnmatch(named, own, 0) != 0;
 }
 
 bool path_matches(const struct filesystem *f, const char *pattern, const char *path) {
@@ -47,13 +85,16 @@ static const char *path_for_rules(const struct filesystem *f, const struct node 
     return text + root_size + 1;
 }
 
-struct disk_condition file_condition_locked(const struct filesystem *f, const struct node *n) {
+static bool rule_hits(const struct filesystem *f, const struct file_rule *r, const char *path, pid_t caller) {
+    return r->is_active && path_matches(f, r->pattern, path) && !names_other_container(f, r->pattern, caller);
+}
+
+struct disk_condition file_condition_locked(const struct filesystem *f, const struct node *n, pid_t caller) {
     char text[PATH_MAX];
     const char *path = path_for_rules(f, n, text);
     struct disk_condition c = f->condition;
     for (size_t i = 0; path && i < f->rules_count; i++)
-        if (f->rules[i].is_active && path_matches(f, f->rules[i].pattern, path))
-            c = disk_condition_add(c, f->rules[i].condition);
+        if (rule_hits(f, &f->rules[i], path, caller)) c = disk_condition_add(c, f->rules[i].condition);
 
     if (f->defers_hangs && larger_of(read_delay_of(&c), write_delay_of(&c)) >= DISK_HANG_NS) {
         c.read_delay_ns = c.write_delay_ns = 0;
@@ -62,25 +103,25 @@ struct disk_condition file_condition_locked(const struct filesystem *f, const st
     return c;
 }
 
-struct disk_condition file_condition(struct filesystem *f, const struct node *n) {
+struct disk_condition file_condition(struct filesystem *f, const struct node *n, pid_t caller) {
     pthread_mutex_lock(&f->state);
-    struct disk_condition c = file_condition_locked(f, n);
+    struct disk_condition c = file_condition_locked(f, n, caller);
     pthread_mutex_unlock(&f->state);
     return c;
 }
 
 struct disk_condition filesystem_condition_now(struct filesystem *f) {
-    return file_condition(f, NULL);
+    return file_condition(f, NULL, ANY_CALLER);
 }
 
-void file_count(struct filesystem *f, const struct node *n, struct fault_evidence more) {
+void file_count(struct filesystem *f, const struct node *n, pid_t caller, struct fault_evidence more) {
     if (!f->has_active_rules) return;
     char text[PATH_MAX];
     pthread_mutex_lock(&f->state);
     const char *path = path_for_rules(f, n, text);
     for (size_t i = 0; path && i < f->rules_count; i++) {
         struct file_rule *r = &f->rules[i];
-        if (!r->is_active || !path_matches(f, r->pattern, path)) continue;
+        if (!rule_hits(f, r, path, caller)) continue;
         r->evidence.affected += more.affected;
         r->evidence.offered += more.offered;
     }
@@ -182,6 +223,8 @@ void conditions_free(struct filesystem *f) {
         free(f->views[i].source);
         free(f->views[i].target);
     }
+    for (size_t i = 0; i < f->containers_count; i++) free(f->containers[i].name);
+    free(f->containers);
     free(f->rules);
     free(f->views);
 }

@@ -117,7 +117,7 @@ static void change_add(struct filesystem *f, struct node *n, struct change *c) {
 
 /* Returns how many bytes the disk lacks for the part of [from, end) that is neither reserved nor written yet. */
 static uint64_t space_lacking(struct filesystem *f, struct node *n, uint64_t from, uint64_t end) {
-    uint64_t capacity_bytes = file_condition(f, n).capacity_bytes;
+    uint64_t capacity_bytes = file_condition(f, n, ANY_CALLER).capacity_bytes;
     if (!capacity_bytes) return 0;
     from = larger_of(from, space_reserved(f, n->number));
     off_t hole = lseek(n->data, (off_t)from, SEEK_HOLE);

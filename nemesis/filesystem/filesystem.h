@@ -41,6 +41,9 @@ void filesystem_set_file_faults(struct filesystem *f, const struct file_fault *f
 struct fault_evidence filesystem_file_evidence(struct filesystem *f, const char *pattern);
 /* Says that a container sees `source`, a path relative to the mount point, at the absolute path `target`. */
 void filesystem_add_view(struct filesystem *f, const char *source, const char *target);
+/* Says that the processes in this UTS namespace are those of a container. A fault whose pattern begins with /NAME:/
+ * spares the calls of the containers with other names. */
+void filesystem_add_container(struct filesystem *f, const char *name, ino_t uts_namespace);
 bool filesystem_has_read_faults(struct filesystem *f); /* for any file */
 /* Drops what programs have read from the page cache, so that read faults reach their next reads. */
 void filesystem_expire_reads(struct filesystem *f);
@@ -52,6 +55,8 @@ struct disk_sync { /* a sync that has begun; it needs no cleanup if it never end
     uint64_t end;      /* it covers the changes with lower sequence numbers */
     uint64_t duration_ns;
     uint32_t error_ppm, lie_ppm;
+    int error;    /* the errno value if it fails */
+    pid_t caller; /* its thread, or 0 */
 };
 /* Begins a sync of the whole disk. Linux does not pass sync and syncfs on to FUSE, so the caller catches them. */
 struct disk_sync filesystem_begin_sync(struct filesystem *f);

@@ -116,6 +116,11 @@ struct file_rule { /* the active faults with one pattern; it outlives them, sinc
     struct fault_evidence evidence;
 };
 
+struct known_container { /* see filesystem_add_container */
+    char *name;
+    ino_t uts_namespace;
+};
+
 struct file_view { /* see filesystem_add_view; neither path has a leading slash */
     char *source, *target;
 };
@@ -161,6 +166,8 @@ struct filesystem {
     bool defers_hangs;                   /* see finish_change */
     struct file_rule *rules;
     size_t rules_count, rules_capacity;
+    struct known_container *containers;
+    size_t containers_count, containers_capacity;
     struct file_view *views;
     size_t views_count, views_capacity;
     struct disk_counters counters;
@@ -206,11 +213,14 @@ static inline bool reads_are_faulty(const struct disk_condition *c) {
     return c->read_error_ppm || c->read_rot_ppm || read_delay_of(c);
 }
 
-/* Returns the sum of the faults that hit a file. NULL stands for the disk as a whole. */
-struct disk_condition file_condition(struct filesystem *f, const struct node *n);
-struct disk_condition file_condition_locked(const struct filesystem *f, const struct node *n); /* needs `state` */
-/* Adds to the evidence of the faults that name the file. n may be NULL. */
-void file_count(struct filesystem *f, const struct node *n, struct fault_evidence more);
+#define ANY_CALLER 0 /* also what FUSE reports for the kernel's own requests */
+
+/* Returns the sum of the faults that hit a thread's call on a file. NULL stands for the disk as a whole. */
+struct disk_condition file_condition(struct filesystem *f, const struct node *n, pid_t caller);
+/* The same, under the lock `state`. */
+struct disk_condition file_condition_locked(const struct filesystem *f, const struct node *n, pid_t caller);
+/* Adds to the evidence of the faults that name the file and hit this thread. n may be NULL. */
+void file_count(struct filesystem *f, const struct node *n, pid_t caller, struct fault_evidence more);
 bool delays_some_writes(struct filesystem *f);
 /* Like disk_file_matches, but an absolute pattern sees the path as the node's containers do. Needs the lock `state`. */
 bool path_matches(const struct filesystem *f, const char *pattern, const char *path);

@@ -24,6 +24,10 @@ static struct node *node_in(fuse_req_t request, fuse_ino_t number) {
     return number == FUSE_ROOT_ID ? filesystem_of(request)->root : (struct node *)(uintptr_t)number;
 }
 
+static pid_t caller_of(fuse_req_t request) {
+    return fuse_req_ctx(request)->pid;
+}
+
 /* Answers with the errno value unless it is 0, and returns whether it did. */
 static bool reply_if_error(fuse_req_t request, int error) {
     if (error) fuse_reply_err(request, error);
@@ -46,8 +50,8 @@ static bool is_killed(pid_t thread) {
 
 typedef uint64_t delay_getter(const struct disk_condition *c);
 
-static uint64_t delay_now(const struct filesystem *f, const struct node *n, delay_getter *delay_of) {
-    struct disk_condition c = file_condition_locked(f, n);
+static uint64_t delay_now(fuse_req_t request, const struct node *n, delay_getter *delay_of) {
+    struct disk_condition c = file_condition_locked(filesystem_of(request), n, caller_of(request));
     return delay_of(&c);
 }
 
@@ -62,10 +66,10 @@ static bool wait_for(fuse_req_t request, const struct node *n, uint64_t start_ns
     for (;;) {
         uint64_t now = monotonic_ns(), until = now + KILL_POLL_NS < due_ns ? now + KILL_POLL_NS : due_ns;
         aborted = f->stopping;
-        if (aborted || now >= due_ns || (hangs && delay_now(f, n, delay_of) < DISK_HANG_NS)) break;
+        if (aborted || now >= due_ns || (hangs && delay_now(request, n, delay_of) < DISK_HANG_NS)) break;
         if (fuse_req_interrupted(request)) {
             pthread_mutex_unlock(&f->state);
-            aborted = is_killed(fuse_req_ctx(request)->pid);
+            aborted = is_killed(caller_of(request));
             pthread_mutex_lock(&f->state);
             if (aborted) break;
         }
@@ -80,10 +84,10 @@ static bool wait_for(fuse_req_t request, const struct node *n, uint64_t start_ns
 static bool wait_io_delay(fuse_req_t request, const struct node *n, const struct disk_condition *c,
                           delay_getter *delay_of) {
     struct filesystem *f = filesystem_of(request);
-    file_count(f, n, (struct fault_evidence){delay_of(c) != 0, 1});
+    file_count(f, n, caller_of(request), (struct fault_evidence){delay_of(c) != 0, 1});
     if (delay_of(c) == 0) return true;
     pthread_mutex_lock(&f->state);
-    uint64_t start_ns = monotonic_ns(), delay_ns = delay_now(f, n, delay_of);
+    uint64_t start_ns = monotonic_ns(), delay_ns = delay_now(request, n, delay_of);
     if (delay_ns) disk_count_delay(&f->counters, start_ns, delay_ns);
     pthread_mutex_unlock(&f->state);
     return wait_for(request, n, start_ns, delay_ns, delay_of);
@@ -238,7 +242,7 @@ static int open_node(struct filesystem *f, struct node *n, struct fuse_file_info
     n->opens++;
     pthread_mutex_unlock(&f->table);
     if ((file->flags & O_ACCMODE) == O_RDWR) n->may_be_mapped = true;
-    struct disk_condition c = file_condition(f, n);
+    struct disk_condition c = file_condition(f, n, ANY_CALLER); /* all containers share the cache */
     file->keep_cache = !reads_are_faulty(&c);
 #if FUSE_VERSION >= FUSE_MAKE_VERSION(3, 11)
     /* Kernels such as Debian 13's lock the file to flush it, so a reader's close would wait for a stalled sync. */
@@ -290,10 +294,18 @@ static void on_release(fuse_req_t request, fuse_ino_t number, struct fuse_file_i
     fuse_reply_err(request, 0);
 }
 
-static bool call_is_hit(struct filesystem *f, const struct node *n, uint32_t ppm, uint64_t *counter) {
+static bool call_is_hit(fuse_req_t request, const struct node *n, uint32_t ppm, uint64_t *counter) {
+    struct filesystem *f = filesystem_of(request);
     bool is_hit = filesystem_fault_occurs(f, ppm, counter);
-    if (is_hit) file_count(f, n, (struct fault_evidence){.affected = 1});
+    if (is_hit) file_count(f, n, caller_of(request), (struct fault_evidence){.affected = 1});
     return is_hit;
+}
+
+/* Delays a read or a write. Returns the errno value with which it fails, or 0. */
+static int disturb_call(fuse_req_t request, const struct node *n, const struct disk_condition *c,
+                        delay_getter *delay_of, uint32_t error_ppm, uint64_t *errors) {
+    if (!wait_io_delay(request, n, c, delay_of)) return EIO;
+    return call_is_hit(request, n, error_ppm, errors) ? disk_condition_errno(c) : 0;
 }
 
 static void flip_random_bit(struct filesystem *f, uint8_t *data, size_t size) {
@@ -311,21 +323,23 @@ static bool refuse_unaligned(fuse_req_t request, const struct fuse_file_info *fi
 static void on_read(fuse_req_t request, fuse_ino_t number, size_t size, off_t offset, struct fuse_file_info *file) {
     struct filesystem *f = filesystem_of(request);
     struct node *n = node_in(request, number);
-    struct disk_condition c = file_condition(f, n);
+    struct disk_condition c = file_condition(f, n, caller_of(request));
     if (refuse_unaligned(request, file, size, offset)) return;
     filesystem_count(f, &f->counters.reads, 1);
-    bool fails =
-        !wait_io_delay(request, n, &c, read_delay_of) || call_is_hit(f, n, c.read_error_ppm, &f->counters.read_errors);
-    if (reply_if_error(request, fails ? EIO : 0)) return;
+    if (reply_if_error(request, disturb_call(request, n, &c, read_delay_of, c.read_error_ppm, &f->counters.read_errors)))
+        return;
+
+    /* What a container reads that the fault spares must not stay in the cache either. */
+    struct disk_condition of_file = file_condition(f, n, ANY_CALLER);
     if (size > READ_BYTES_MAX) size = READ_BYTES_MAX;
     uint8_t *data = xmalloc(size);
     ssize_t got = mapped_read(n, data, size, (uint64_t)offset);
-    if (reads_are_faulty(&c)) n->was_read = true;
-    if (got > 0 && call_is_hit(f, n, c.read_rot_ppm, &f->counters.bits_rotted)) flip_random_bit(f, data, (size_t)got);
+    if (reads_are_faulty(&of_file)) n->was_read = true;
+    if (got > 0 && call_is_hit(request, n, c.read_rot_ppm, &f->counters.bits_rotted)) flip_random_bit(f, data, (size_t)got);
     if (!reply_if_error(request, got < 0 ? filesystem_record_error(f, errno) : 0))
         fuse_reply_buf(request, (char *)data, (size_t)got);
     free(data);
-    if (reads_are_faulty(&c) && !f->settings.simulated)
+    if (reads_are_faulty(&of_file) && !f->settings.simulated)
         fuse_lowlevel_notify_inval_inode(f->session, number, offset, (off_t)size);
 }
 
@@ -333,7 +347,7 @@ static void on_write(fuse_req_t request, fuse_ino_t number, const char *data, si
                      struct fuse_file_info *file) {
     struct filesystem *f = filesystem_of(request);
     struct node *n = node_in(request, number);
-    struct disk_condition c = file_condition(f, n);
+    struct disk_condition c = file_condition(f, n, caller_of(request));
     if (file->writepage) {
         wait_io_delay(request, n, &c, write_delay_of);
         mapped_write(n, data, size, (uint64_t)offset);
@@ -341,15 +355,14 @@ static void on_write(fuse_req_t request, fuse_ino_t number, const char *data, si
         return;
     }
     if (refuse_unaligned(request, file, size, offset)) return;
-    pid_t writer = file->flags & O_DSYNC ? fuse_req_ctx(request)->pid : 0; /* its sync follows as another request */
+    pid_t writer = file->flags & O_DSYNC ? caller_of(request) : 0; /* its sync follows as another request */
     struct write_request w = {
         data, size, (uint64_t)offset, file->flags & O_APPEND, writer, .direct = file->flags & O_DIRECT};
-    int error = EIO;
-    if (wait_io_delay(request, n, &c, write_delay_of) &&
-        !call_is_hit(f, n, c.write_error_ppm, &f->counters.write_errors)) {
+    int error = disturb_call(request, n, &c, write_delay_of, c.write_error_ppm, &f->counters.write_errors);
+    if (!error) {
         error = data_write(f, n, &w);
         filesystem_count(f, error || w.size < size ? &f->counters.write_errors : &f->counters.writes, 1);
-        if (error == ENOSPC || w.size < size) file_count(f, n, (struct fault_evidence){.affected = 1});
+        if (error == ENOSPC || w.size < size) file_count(f, n, ANY_CALLER, (struct fault_evidence){.affected = 1});
     }
     if (!reply_if_error(request, error)) fuse_reply_write(request, w.size);
 }
@@ -359,7 +372,7 @@ static void on_fallocate(fuse_req_t request, fuse_ino_t number, int mode, off_t 
     struct filesystem *f = filesystem_of(request);
     int error = data_allocate(f, node_in(request, number), mode, (uint64_t)offset, (uint64_t)length);
     filesystem_count(f, &f->counters.write_errors, error == ENOSPC);
-    file_count(f, node_in(request, number), (struct fault_evidence){error == ENOSPC, 1});
+    file_count(f, node_in(request, number), ANY_CALLER, (struct fault_evidence){error == ENOSPC, 1});
     fuse_reply_err(request, error);
 }
 
@@ -387,7 +400,7 @@ static void on_fsync(fuse_req_t request, fuse_ino_t number, int data_only, struc
     uint64_t start_ns = monotonic_ns();
     struct disk_sync s;
     int error = 0;
-    if (!sync_begin_file(f, n, fuse_req_ctx(request)->pid, &s)) {
+    if (!sync_begin_file(f, n, caller_of(request), &s)) {
         error = sync_backing(f, n);
         if (!error && !f->settings.simulated && !wait_for(request, n, start_ns, s.duration_ns, sync_delay_of))
             error = EIO;

@@ -12,17 +12,18 @@
 /* Call it after the sync has stored its mapped pages. Their write errors show as an error of the sync. */
 static void begin_sync(struct filesystem *f, const struct node *n, struct disk_sync *s, size_t pages) {
     pthread_mutex_lock(&f->state);
-    const struct disk_condition now = file_condition_locked(f, n), *c = &now;
+    const struct disk_condition now = file_condition_locked(f, n, s->caller), *c = &now;
     s->end = f->sequence;
     s->duration_ns = c->sync_stall_ns;
     if (f->settings.sync_max_ns)
         s->duration_ns += prng_between(&f->prng, f->settings.sync_min_ns, f->settings.sync_max_ns);
     s->error_ppm = pages && c->write_error_ppm > c->sync_error_ppm ? c->write_error_ppm : c->sync_error_ppm;
+    s->error = disk_condition_errno(c);
     s->lie_ppm = c->sync_lie_ppm;
     f->counters.syncs++;
     if (c->sync_stall_ns) disk_count_delay(&f->counters, monotonic_ns(), s->duration_ns);
     pthread_mutex_unlock(&f->state);
-    file_count(f, n, (struct fault_evidence){c->sync_stall_ns != 0, 1});
+    file_count(f, n, s->caller, (struct fault_evidence){c->sync_stall_ns != 0, 1});
 }
 
 struct disk_sync filesystem_begin_sync(struct filesystem *f) {
@@ -38,7 +39,7 @@ void filesystem_capture_sync(struct filesystem *f, struct disk_sync *s) {
 }
 
 bool sync_begin_file(struct filesystem *f, struct node *n, pid_t thread, struct disk_sync *s) {
-    *s = (struct disk_sync){.scope = SYNC_FILE, .file = n->number, .to = UINT64_MAX};
+    *s = (struct disk_sync){.scope = SYNC_FILE, .file = n->number, .to = UINT64_MAX, .caller = thread};
     pthread_mutex_lock(&f->state);
     struct disk_sync *capture = f->capture;
     bool first = capture && capture->scope == SYNC_NOTHING;
@@ -85,7 +86,7 @@ static struct node *hold_file_of(struct filesystem *f, const struct disk_sync *s
 
 bool filesystem_sync_hangs(struct filesystem *f, const struct disk_sync *s) {
     struct node *n = hold_file_of(f, s);
-    bool hangs = file_condition(f, n).sync_stall_ns >= DISK_HANG_NS;
+    bool hangs = file_condition(f, n, s->caller).sync_stall_ns >= DISK_HANG_NS;
     node_drop(f, n);
     return hangs;
 }
@@ -95,7 +96,7 @@ int filesystem_end_sync(struct filesystem *f, const struct disk_sync *s) {
     bool failed = filesystem_fault_occurs(f, s->error_ppm, &f->counters.sync_errors);
     bool lies = !failed && filesystem_fault_occurs(f, s->lie_ppm, &f->counters.syncs_lied);
     struct node *hit = failed || lies ? hold_file_of(f, s) : NULL;
-    file_count(f, hit, (struct fault_evidence){.affected = 1});
+    file_count(f, hit, s->caller, (struct fault_evidence){.affected = 1});
     node_drop(f, hit);
     if (lies) return 0;
 
@@ -104,7 +105,7 @@ int filesystem_end_sync(struct filesystem *f, const struct disk_sync *s) {
     uint64_t failure = failed ? prng_next(&f->prng) | 1 : 0;
     pthread_mutex_unlock(&f->state);
     if (!off) complete_sync(f, s, failure);
-    return failed || off ? EIO : 0;
+    return off ? EIO : failed ? s->error : 0;
 }
 
 bool filesystem_holds(const char *path) {

@@ -755,6 +755,11 @@ bool confinement_is_mounted(const struct confinement *c, const char *path) {
     return false;
 }
 
+ino_t confinement_uts_namespace(const struct confinement *c) {
+    struct stat st;
+    return fstat(c->handles[HOST], &st) ? 0 : st.st_ino;
+}
+
 void confinement_rename(struct confinement *c, const char *host_name) {
     free(c->host_name);
     c->host_name = xstrdup(host_name);

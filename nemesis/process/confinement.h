@@ -109,6 +109,7 @@ struct error confinement_explain_hidden(const struct confinement *c, const char 
 typedef void path_visitor(void *ctx, const char *path);
 void confinement_each_copy(struct confinement *c, path_visitor *visit, void *ctx); /* of a file below /run */
 
+ino_t confinement_uts_namespace(const struct confinement *c); /* as /proc/PID/ns/uts shows it, until the next reboot */
 /* Returns the host name namespace that marks its processes if it shares its PID namespace, or else -1. */
 int confinement_family(const struct confinement *c);
 /* Has the guard signal all processes at once. Returns before it has done so. Reaches none in a shared PID namespace. */

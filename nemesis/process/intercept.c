@@ -138,13 +138,13 @@ struct syncs {
 
 /* Ends and frees an intercepted call. A failure to answer is ignored: it means that the process has died meanwhile. */
 static void send_answer(struct syncs *s, struct call *c) {
-    bool failed = c->answer == ANSWER_FAIL || (s->filesystem && filesystem_end_sync(s->filesystem, &c->sync));
+    int error = c->answer == ANSWER_FAIL ? EIO : s->filesystem ? filesystem_end_sync(s->filesystem, &c->sync) : 0;
     s->response->id = c->id;
-    s->response->error = failed && c->can_fail ? -EIO : 0;
+    s->response->error = c->can_fail ? -error : 0;
     s->response->flags = c->answer == ANSWER_CONTINUE ? SECCOMP_USER_NOTIF_FLAG_CONTINUE : 0;
     free(c);
     /* sync cannot report that the power is off. Its caller would acknowledge a lost write before it is killed. */
-    if (failed && s->filesystem && filesystem_is_off(s->filesystem)) return;
+    if (error && s->filesystem && filesystem_is_off(s->filesystem)) return;
     seccomp_notify_respond(s->listener, s->response);
 }
 

@@ -81,6 +81,7 @@ end
 --| - `stale`: a move with `names_after` has the same effect.
 --| - `of_clients`: it would test the test commands, and not the system.
 --| - `idle`, `probe_requests`, `probe_replies`: they reproduce details of Kubernetes for imported experiments.
+--| - `errno`: `disk.error` and `disk.full` already give the errors that real disks give.
 --| - `read_delay`, `write_delay`: they work only in real time.
 --| - `name_faults`: generated nemeses declare what they need.
 --| - `partition.groups`, `network.slow_link`, `network.storm`: they are special cases or combinations of generated

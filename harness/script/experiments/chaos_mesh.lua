@@ -244,20 +244,12 @@ local function stress(spec, step)
   end)
 end
 
--- Containers can mount different volumes at one path, so the patterns of an IOChaos get the name of its container.
-local function in_container(action)
-  return function(spec, step)
-    local field = container_names(spec)
-    local programs, fault = containers.programs(field, step), action(spec, step)
-    if not programs then return fault end
-    spec:get("action"):note("the fault hits these files in all containers that mount them")
-    if not programs[2] then fault.code = fault.code:gsub('file = "/', "%0" .. programs[1] .. ":/") end
-    return fault
+local io_actions = {}
+for name, action in pairs(io_chaos) do
+  io_actions[name] = function(spec, step)
+    return containers.each(container_names(spec), step, function(program) return action(spec, program) end)
   end
 end
-
-local io_actions = {}
-for name, action in pairs(io_chaos) do io_actions[name] = in_container(action) end
 
 -- `key` is the field that has the spec in a Schedule or a Workflow. A kind `of_containers` reads their names.
 local kinds = {

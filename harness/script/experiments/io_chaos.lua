@@ -1,12 +1,13 @@
--- The actions of Chaos Mesh's IOChaos, as rows for chaos_mesh.lua. The rules for `path` and `methods` are those of
--- src/injector/filter.rs in chaos-mesh/toda, the file system that Chaos Mesh mounts over the volume.
+-- The actions of Chaos Mesh's IOChaos, as rows for chaos_mesh.lua. Each gets the field `spec`, and the name of the
+-- container that it hits, or nil for all. The rules for `path` and `methods` are those of src/injector/filter.rs in
+-- chaos-mesh/toda, the file system that Chaos Mesh mounts over the volume in that container.
 local core = ...
 local omissions = core.import("harness/script/experiments/omissions.lua")
 local source = core.import("harness/script/experiments/source.lua")
 local units = core.import("harness/script/experiments/units.lua")
 local call, nodes = source.call, source.nodes
 
-local EIO, ENOSPC = 5, 28
+local EIO, ENOSYS, ERRNO_MAX = 5, 38, 511
 local PATTERN_BYTES_MAX = 127 -- FAULT_FILE_MAX
 local OTHER_METHODS = core.words("lookup forget getattr setattr readlink mknod mkdir unlink rmdir symlink rename "
   .. "link open flush release opendir readdir releasedir fsyncdir statfs setxattr getxattr listxattr removexattr "
@@ -37,14 +38,17 @@ local function below_volume(field, volume)
 end
 
 -- Returns the option `file`, or nil for all files. Only pods have the volumes that the experiment was written for.
-local function files_of(spec)
+local function files_of(spec, container)
   local given, path = spec:get("volumePath"), spec:get("path")
   local volume = given:text(""):gsub("/+$", "")
   if volume:find("^[^/]") then given:refuse("expected an absolute path") end
   local rest = below_volume(path, volume)
   local is_whole = rest == "**" or rest == "**/*"
   if not supports "file_faults" then -- the bundled protocols have other files anyway
-    if is_whole or not core.services() then
+    if container then
+      omissions.add(spec:get("action"), "harrow can select a container only on one machine with FUSE; list all "
+        .. "containers in `containerNames` to hit them all")
+    elseif is_whole or not core.services() then
       spec:note_keys("volumePath path", "the fault hits all files on the node's disk")
     else
       omissions.add(path, "harrow can select files only on one machine with FUSE; remove `path` to hit all of them")
@@ -52,13 +56,13 @@ local function files_of(spec)
     return nil
   end
 
-  local pattern = volume:gsub("[*?[\\]", "\\%0") .. "/" .. rest
+  local pattern = (container and "/" .. container .. ":" or "") .. volume:gsub("[*?[\\]", "\\%0") .. "/" .. rest
   if not source.has_pods() then
     given:note(is_whole and "the fault hits all files on the node's disk"
       or "the target has no pods, so any directory on the node's disk stands for the volume")
     pattern = "/**/" .. rest
   end
-  if is_whole and (volume == "" or not source.has_pods()) then return nil end
+  if is_whole and not container and (volume == "" or not source.has_pods()) then return nil end
   if #pattern > PATTERN_BYTES_MAX then
     (path.given and path or given):refuse("a pattern can have at most %d characters", PATTERN_BYTES_MAX)
   end
@@ -84,8 +88,8 @@ local function methods_of(spec)
   return next(methods) and methods, p
 end
 
-local function latency(spec)
-  local file, methods, p = files_of(spec), methods_of(spec)
+local function latency(spec, container)
+  local file, methods, p = files_of(spec, container), methods_of(spec)
   local by = units.duration(spec:get("delay"):required(), units.DELAY_MAX) * p
   if p < 1 then spec:get("percent"):note("each call gets the mean delay, %g s", by) end
   if methods and not (methods.read or methods.write) then return call("disk.stall", nodes, { by = by, file = file }) end
@@ -102,31 +106,26 @@ end
 
 -- Many systems read only when they start. So without `methods`, reads have no fault of their own, which could lack an
 -- effect.
-local function fault(spec)
-  local file, methods, p = files_of(spec), methods_of(spec)
-  local errno, faults = spec:get("errno"):integer(1, 4095), {}
-  if errno == ENOSPC and p == 1 and (not methods or methods.write) then
-    spec:get("errno"):note("only the writes that need more space fail")
-    faults[1] = file and call("disk.full", nodes, { file = file }) or call("disk.full", nodes)
-    methods = { read = methods and methods.read, fsync = methods and methods.fsync }
-    if next(methods) then spec:get("errno"):note("the other calls fail with EIO instead") end
-  elseif errno ~= EIO then
-    spec:get("errno"):note("the calls fail with EIO instead")
-  end
+local function fault(spec, container)
+  local file, methods, p = files_of(spec, container), methods_of(spec)
+  local errno, faults = spec:get("errno"):integer(1, ERRNO_MAX), {}
+  if errno == ENOSYS then spec:get("errno"):refuse("harrow cannot return ENOSYS; choose another error") end
+  if errno == EIO then errno = nil end
 
   if not methods then
     spec:get("action"):note("only reads, writes and syncs fail")
-    return call("disk.error", nodes, { read = p, write = p, sync = p, file = file })
+    return call("disk.error", nodes, { read = p, write = p, sync = p, errno = errno, file = file })
   end
   if methods.write or methods.fsync then
-    faults[#faults + 1] = call("disk.error", nodes, { write = methods.write, sync = methods.fsync or 0, file = file })
+    faults[1] = call("disk.error", nodes,
+      { write = methods.write, sync = methods.fsync or 0, errno = errno, file = file })
   end
-  if methods.read then faults[#faults + 1] = call("disk.read_error", nodes, { read = p, file = file }) end
+  faults[#faults + 1] = methods.read and call("disk.read_error", nodes, { read = p, errno = errno, file = file })
   return source.all_of(faults)
 end
 
-local function mistake(spec)
-  local file, methods, p = files_of(spec), methods_of(spec)
+local function mistake(spec, container)
+  local file, methods, p = files_of(spec, container), methods_of(spec)
   if not methods or methods.write or methods.fsync then
     spec:get("methods"):refuse("harrow can corrupt only reads; write `methods: [READ]`")
   end

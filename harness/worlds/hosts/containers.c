@@ -199,6 +199,9 @@ const struct host_container *host_use_container(struct host *h, uint8_t node, co
     }
     if (change_view(h, node, c, e) || choose_user(h, node, p, c, e)) return NULL;
     if (p->image) host_provide_folders(h, node, c->confinement, p->env);
+    struct filesystem *disk = h->node[node_of_slot(h->user.slots, node)].filesystem;
+    if (disk && p->container.name)
+        filesystem_add_container(disk, p->container.name, confinement_uts_namespace(c->confinement));
     h->node[node].containers[number] = c;
     return c;
 }
