@@ -17,7 +17,7 @@
 #include "targets/target_secrets.h"
 #include "targets/translation/translation.h"
 
-#define FILE_BYTES_MAX (1u << 20)
+#define FILE_BYTES_MAX (8u << 20) /* one that was translated from manifests has their ConfigMaps */
 #define PROGRAM_COMPUTE_LIMIT_NS (5 * NS_PER_S) /* short, so that an endless loop soon ends the run */
 
 static struct target *loaded;
@@ -37,7 +37,7 @@ static int read_file(const char *path, struct bytes *out, struct error *e) {
         return failed;
     }
     const char *why = file_read(path, FILE_BYTES_MAX, &text) ? strerror(errno) : NULL;
-    if (!why && text.size > FILE_BYTES_MAX) why = "the file is larger than 1 MiB or is not text";
+    if (!why && text.size > FILE_BYTES_MAX) why = "the file is larger than 8 MiB or is not text";
     int failed = why ? refuse_path(path, why, e) : lua_bundle(path, &text, e);
     *out = bytes_of(text.data, text.size);
     return failed;

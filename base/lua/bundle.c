@@ -131,7 +131,8 @@ static int append_file(const struct bundle *b, const char *file, const char *fro
     if (embedded || (!b->embedded && (stat(path, &(struct stat){0}) == 0 || (errno != ENOENT && errno != ENOTDIR)))) {
         const char *why = embedded ? NULL : read_inside(*b->folder ? b->folder : ".", path, &raw);
         struct bytes content = embedded ? bytes_str(embedded->text) : bytes_of(raw.data, raw.size);
-        if (!why && b->text->size + raw.size > BUNDLE_BYTES_MAX) why = "together, the files are larger than 1 MiB";
+        if (!why && !embedded && b->text->size + raw.size > BUNDLE_BYTES_MAX)
+            why = "together, the files are larger than 1 MiB";
         if (!why && lua_source(&content, NULL)) why = "it is in UTF-16; save it as UTF-8";
         if (!why) lua_bundle_append(b->text, file, content);
         if (why)

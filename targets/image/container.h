@@ -13,7 +13,7 @@
  *| log. A command that harrow starts separately, such as a health check, can write to these paths only if it runs as
  *| root. */
 
-#define CONTAINER_MOUNTS_MAX 64u
+#define CONTAINER_MOUNTS_MAX 1000u /* each file of a ConfigMap is one, and needs a descriptor while its container starts */
 
 struct container_mount {
     enum mount_type { MOUNT_VOLUME, MOUNT_BIND, MOUNT_TMPFS, MOUNT_TEXT } type;

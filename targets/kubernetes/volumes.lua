@@ -5,7 +5,7 @@ local sources = core.module "targets/kubernetes/sources"
 local values = core.module "targets/kubernetes/values"
 local volumes = {}
 
-local MOUNTS_MAX = 64 -- as in any target file
+local MOUNTS_MAX = 1000 -- as in any target file
 local OWNER_READS, PERMISSIONS = tonumber("400", 8), tonumber("777", 8)
 
 local function named(list, name)
@@ -103,8 +103,8 @@ function volumes.mounts(workload, container, expand)
     add_mount(mounts, workload, container, given, (subpath:gsub("^%./", ""):gsub("/+$", "")))
   end
   if #mounts > MOUNTS_MAX then
-    values.refuse(container, "volumeMounts", "these are %d volumes and files, and a node can have %d", #mounts,
-      MOUNTS_MAX)
+    values.refuse(container, "volumeMounts", "these are %d volumes and files, and a container can have %d; list "
+      .. "the keys that it needs in `items`", #mounts, MOUNTS_MAX)
   end
   return mounts[1] and mounts
 end

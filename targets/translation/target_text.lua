@@ -4,7 +4,7 @@ local findings = core.module "targets/translation/findings"
 local literal = core.module "base/lua/literal"
 local target_text = {}
 
-local TEXT_BYTES_MAX = 900 << 10 -- a replay reads it, with the shipped modules that it uses, as a file of 1 MiB
+local TEXT_BYTES_MAX = 7 << 20 -- a replay reads it, with the shipped modules that it uses, as a file of 8 MiB
 
 -- Returns less than the size of the value's text. Writing that text would take far longer.
 local function bytes_of(value)
@@ -42,7 +42,7 @@ function target_text.of(file, origin)
   local text = bytes_of(file) <= TEXT_BYTES_MAX
     and ("-- harrow has translated %s into this target file.\nreturn %s\n"):format(origin, literal.of(file, ""))
   if not text or #text > TEXT_BYTES_MAX then
-    error("its services have more than 900 KiB of settings, variables and files; leave out some of them", 0)
+    error("its services have more than 7 MiB of settings, variables and files; leave out some of them", 0)
   end
   return text
 end

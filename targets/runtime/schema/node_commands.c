@@ -168,7 +168,7 @@ static const struct schema_field container_item = {.type = SCHEMA_TABLE, .fields
  *|   and the `operator` functions stop the node
  *| @option stdin_open boolean = false -- makes standard input an empty pipe that stays open, instead of `/dev/null`
  *| @option groups Words -- supplementary groups, as names or numbers, besides those that the image gives the user
- *| @option mounts Mount[] -- up to 64 [volumes and mounts](applications.md#volumes-and-mounts)
+ *| @option mounts Mount[] -- up to 1,000 [volumes and mounts](applications.md#volumes-and-mounts)
  *| @type NodeCommand
  *| How to start a node: the result of `node` or `restore`.
  *| @option argv Words -- the program and its arguments. In an image, it replaces the entry point and its arguments
