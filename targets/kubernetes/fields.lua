@@ -29,7 +29,7 @@ end
 --| @term refused-fields
 --| What makes harrow refuse a manifest. It names the file, the line and the field.
 --|
---| - There is no API server: custom resources, frequent CronJobs, your own `Endpoints` and `readinessGates`.
+--| - There is no API server: custom resources, CronJobs, your own `Endpoints` and `readinessGates`.
 --| - A node has no access to the host: `privileged`, `hostNetwork`, `hostPID`, `hostIPC`, `hostPath` and devices.
 --| - A pod has at most nine containers that keep running, and no `postStart` hook.
 --| - Each node has its own disk: a claim that several pods mount, unless all only read it, and volumes from NFS, CSI
@@ -175,6 +175,9 @@ local kinds = {
     clusterIPs = any, ipFamilies = list(refused("nodes have only IPv4", "IPv4")),
   }, [[allocateLoadBalancerNodePorts externalIPs externalTrafficPolicy healthCheckNodePort internalTrafficPolicy
     ipFamilyPolicy loadBalancerClass loadBalancerIP loadBalancerSourceRanges trafficDistribution]])) },
+  HorizontalPodAutoscaler = top { spec = object { minReplicas = number(1), maxReplicas = number(),
+    scaleTargetRef = object { apiVersion = text, kind = required(text), name = required(text) },
+    behavior = any, metrics = any, targetCPUUtilizationPercentage = any } }, -- replicas.lua warns of these
   ConfigMap = top { data = map(text), binaryData = map(text), immutable = any },
   Secret = top { data = map(text), stringData = map(text), type = any, immutable = any },
   PersistentVolumeClaim = top { spec = claim },
@@ -183,7 +186,7 @@ local kinds = {
 -- These objects are about permissions, scheduling, scaling, monitoring and access from outside, or are experiments.
 local idle_kinds = {}
 for kind in ([[
-  APIService ClusterRole ClusterRoleBinding CustomResourceDefinition HorizontalPodAutoscaler Ingress IngressClass
+  APIService ClusterRole ClusterRoleBinding CustomResourceDefinition Ingress IngressClass
   LimitRange MutatingWebhookConfiguration Namespace NetworkPolicy PersistentVolume PodDisruptionBudget
   PodSecurityPolicy PriorityClass ResourceQuota Role RoleBinding RuntimeClass ServiceAccount StorageClass
   ValidatingWebhookConfiguration VerticalPodAutoscaler

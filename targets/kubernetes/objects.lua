@@ -8,7 +8,7 @@ local files = core.module "targets/kubernetes/files"
 local values = core.module "targets/kubernetes/values"
 local text_at = values.text_at
 
-local OWN_GROUPS = { v1 = true, apps = true, batch = true }
+local OWN_GROUPS = { v1 = true, apps = true, batch = true, autoscaling = true }
 local KEY_BYTES = 256 -- a key of a ConfigMap takes about as long as this much text
 
 local settings, settings_path = files.settings, files.settings_path
@@ -36,18 +36,11 @@ local function hooks_of(root)
   return hooks
 end
 
--- A run takes minutes, so it would hardly ever see a CronJob that has a single minute in its schedule.
-local function why_never_scheduled(root)
-  local schedule = text_at(root, "spec", "schedule") or ""
-  if text_at(root, "spec", "suspend") == "true" then return "it is suspended" end
-  return (schedule:find("^%s*%d+%s") or schedule:find("^@%a+$")) and "it runs at most once an hour" or nil
-end
-
 local function why_not_run(found, hooks)
   if hooks and not (hooks.test or hooks["pre-install"] or hooks["post-install"]) then
     return "a hook that no installation runs"
   end
-  if found.kind == "CronJob" and found.group == "batch" then return why_never_scheduled(found.root) end
+  if found.kind == "CronJob" and text_at(found.root, "spec", "suspend") == "true" then return "it is suspended" end
   return exports.why_ended(found, hooks ~= nil)
 end
 

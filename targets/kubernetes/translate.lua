@@ -8,6 +8,7 @@ local target_text = core.module "targets/translation/target_text"
 local containers = core.module "targets/kubernetes/containers"
 local literal = core.module "base/lua/literal"
 local objects = core.module "targets/kubernetes/objects"
+local replicas_of = core.module "targets/kubernetes/replicas"
 local routes = core.module "targets/kubernetes/routes"
 local sources = core.module "targets/kubernetes/sources"
 local values = core.module "targets/kubernetes/values"
@@ -27,7 +28,7 @@ local function workload_of(object)
   local own = settings[object.name] or {}
   local workload = { object = object, kind = object.kind, name = object.name, namespace = object.namespace, own = own,
     spec = object.spec, pod = template.spec, metadata = template.metadata or {},
-    count = math.tointeger(own.count or "") or object.spec.replicas or 1 }
+    count = math.tointeger(own.count or "") or replicas_of(object) }
   if object.hooks.test and own.suite == nil then own.suite = true end
   workload.is_lasting = not (own.suite or own.once or object.kind == "Job" or next(object.hooks))
   return workload
