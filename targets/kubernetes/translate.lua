@@ -210,7 +210,13 @@ file.services = {}
 for _, workload in ipairs(workloads) do
   add_images(workload)
   workload.fields.stock = not (workload.own.coverage or file.coverage) or nil
-  for key, value in pairs(workload.own) do workload.fields[key] = value end
+  for key, value in pairs(workload.own) do
+    if key == "pod" and type(value) == "table" then -- the probes and sidecars of the manifest stay
+      for name, option in pairs(value) do workload.fields.pod[name] = option end
+    else
+      workload.fields[key] = value
+    end
+  end
   with_target[#with_target + 1] = workload.own.target and workload.fields or nil
   file.services[workload.short_name] = workload.fields
 end

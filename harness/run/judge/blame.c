@@ -204,9 +204,9 @@ static void blame_lowered_limits(const struct store_facts *s, struct check_list 
     }
 }
 
-/* Under Kubernetes, the new pod might have served while the old one terminated. */
+/* Under Kubernetes, the new pod would have run while the old one terminated. It might have served, or done harm. */
 static void blame_late_pod(const struct machine_facts *m, struct check_list *c) {
-    struct check_result note = check_note("limit", "%s", m->late_pod);
+    struct check_result note = check_result_new("limit", VERDICT_UNKNOWN, "%s", m->late_pod);
     note.reason = "a new pod had to wait for the old one";
     add_cause(c, note, TRAIT_NEEDS_MACHINE, m->late_pod_ns);
 }

@@ -6,12 +6,13 @@
  * At such a deletion, the old pod gets the number of one of its node's extra slots (base/cluster/pod_slots.h), and the
  * fault goes with it. Under that number, it terminates like any other pod, and never starts again. The node keeps its
  * number and starts a new pod. So clients, test commands, later kills and the judge all mean the new pod, and need not
- * know of the old one. Faults of links, clocks, disks and the like hit all pods of a node. */
+ * know of the old one. Faults of links, clocks, disks and the like hit all pods of a node. The pods share its disk, and
+ * so its persistent volumes. */
 #include "harness/worlds/cluster/internal.h"
 
 #include <stdlib.h>
 
-#define OLD_PODS_MAX 2u           /* of one node; an experiment may delete it again before the first is gone */
+#define OLD_PODS_MAX 6u           /* of one node: by default, Litmus deletes it every 5 s, and its grace is 30 s */
 #define OWN_ENDPOINTS 1u          /* of the host, besides the observer's */
 #define TEARDOWN_NS NS_PER_S      /* a pod's network outlasts its containers, so that their last packets leave */
 #define HARMLESS_WAIT_NS NS_PER_S /* Kubernetes also needs about this long to start a pod */
@@ -106,7 +107,6 @@ static void hand_over(struct cluster *c, uint8_t node, uint8_t old) {
 
 static const char *why_no_overlap(const struct cluster *c, uint8_t node) {
     if (has_fixed_address(c, node)) return "it has a fixed address";
-    if (host_pod_keeps_data(c->host, node)) return "both would use the same persistent volume";
     return "harrow had no free slot for it";
 }
 
@@ -128,7 +128,7 @@ uint32_t overlap_on_kill_fault(struct cluster *c, const struct fault_spec *spec)
     EACH_PLACE(node, spec->nodes & third_party_replaced_at_once(c->target->file)) {
         if (!node_still_runs(c, (uint8_t)node)) continue;
         uint32_t unused = with_extra_slots(c->world.slots, 1u << node) & c->world.activity.vacant;
-        if (!unused || host_pod_keeps_data(c->host, (uint8_t)node)) {
+        if (!unused) {
             world_note_printf(&c->world, NOTE_LATE_POD,
                               "the new pod of %s could not start beside the old one, as under Kubernetes, because %s",
                               node_name(node).text, why_no_overlap(c, (uint8_t)node));
@@ -163,8 +163,9 @@ static void tear_down(struct cluster *c, uint8_t old) {
 
 static void record_wait(struct cluster *c, uint8_t node) {
     struct history *h = c->world.caller.history;
-    char *text = xformat("the new pod of %s had to wait for the old one, because %s", node_name(node).text,
-                         why_no_overlap(c, node));
+    char *text = xformat("the new pod of %s had to wait for the old one, because %s; if it may wait, give "
+                         "its service pod = { owner = \"daemon-set\" }, or `pod: { owner: daemon-set }` in x-harrow",
+                         node_name(node).text, why_no_overlap(c, node));
     c->world.caveats.late_pod = history_text(h, history_intern(h, text));
     c->world.caveats.late_pod_ns = world_now_ns(&c->world) - HARMLESS_WAIT_NS;
     free(text);

@@ -293,7 +293,6 @@ void host_add_slots(struct host *h); /* for host_init */
 bool host_shares_folder(struct host *h, uint8_t slot);
 /* Returns the start of the paths beside that folder which only this slot uses. The caller frees it. */
 char *host_slot_path(const struct host *h, uint8_t slot);
-bool host_pod_keeps_data(const struct host *h, uint8_t node); /* in a volume that its next pod would write to, too */
 void host_free_names(struct host *h);                         /* the last step of host_ops.free */
 
 /* log_pipe.c */

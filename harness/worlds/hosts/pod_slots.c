@@ -12,7 +12,6 @@
 struct host_slots {
     const struct host_ops *inner;
     struct host_ops ops;
-    uint32_t keep_data; /* mask of the nodes whose pods have had a persistent volume */
     struct routes routes;
     struct arena memory; /* of the routes */
 };
@@ -25,22 +24,7 @@ static uint8_t slot_of(const struct host *h, uint8_t number) {
     return slot_of_pod(h->user.slots, number);
 }
 
-/* Without an image, a program has the node's folder. */
-static bool keeps_data(const struct host_program *p) {
-    for (size_t i = 0; i < p->container.mounts_count; i++) {
-        const struct container_mount *m = &p->container.mounts[i];
-        if (!m->read_only && (m->type == MOUNT_BIND || (m->type == MOUNT_VOLUME && m->source && !m->ephemeral)))
-            return true;
-    }
-    return !p->image;
-}
-
-bool host_pod_keeps_data(const struct host *h, uint8_t node) {
-    return h->slot_state && h->slot_state->keep_data >> node & 1;
-}
-
 static int spawn(struct host *h, uint8_t number, const struct host_program *p, struct error *e) {
-    h->slot_state->keep_data |= (uint32_t)keeps_data(p) << number;
     return inner(h)->spawn(h, slot_of(h, number), p, e);
 }
 

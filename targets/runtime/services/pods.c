@@ -136,7 +136,8 @@ static const struct schema_field sidecar_item = {.type = SCHEMA_TABLE, .fields =
 /*| @type Pod
  *| How the nodes of a service behave [as pods](kubernetes.md#pods). The probes are those of the first container.
  *| @option owner "stateful-set"|"replica-set"|"daemon-set"|"job"|"none" = "stateful-set" -- the controller that
- *|   replaces a pod. With "daemon-set", the new pod has a new name, and waits until the old one is gone
+ *|   replaces a pod. With "replica-set", the new pod starts beside the old one, on the same volumes. With
+ *|   "daemon-set", it has a new name too, but waits until the old one is gone
  *| @option ordered boolean = false -- a pod is created only while all pods before it are ready, as in a StatefulSet
  *| @option retries integer = 6 -- how often a job may fail. Unless it has a `restart` policy, each try is a new pod
  *| @option share_processes boolean = false -- the containers see and can signal each other's processes, and no command
