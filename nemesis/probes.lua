@@ -14,7 +14,8 @@ local SPARE_TIME = 10 -- seconds beyond its timeout that a try has for loading a
 --|
 --| A round has up to `attempts` tries, and succeeds as soon as one does. A round that fails ends the probe and makes
 --| the run invalid. The verdict is unknown instead if its first try failed before any fault began, or if harrow cannot
---| perform it, for example because a program is missing or a host is outside the cluster.
+--| perform it, for example because a program is missing or a host is outside the cluster. Until a command has
+--| succeeded once, harrow also assumes that if it reports a missing or read-only file.
 --| @option name string = required -- its name in the result
 --| @option when "before"|"during"|"after"|"around" = "during" -- one round before the step, rounds while it lasts,
 --|   one round after it, or one before and one after. Without a `delay`, the step waits for the first round
@@ -73,7 +74,7 @@ local function prepare(given)
     check(given, FIELDS[key] == "any" or type(value) == FIELDS[key], key .. " must be a " .. FIELDS[key])
     check(given, FIELDS[key] ~= "number" or value >= 0, key .. " cannot be negative")
   end
-  local probe, sent = args.copy(given), {}
+  local probe = args.copy(given)
   for key, value in pairs(DEFAULTS) do probe[key] = probe[key] or value end
   check(given, probe.name and not probe.url ~= not probe.command, "a probe needs a name, and a url or a command")
   check(given, not probe.url or probe.url:find("^https?://"), "the url must begin with http:// or https://")
@@ -84,8 +85,8 @@ local function prepare(given)
   local subject = probe.url and "the status of " .. probe.url or "the output of `" .. probe.command .. "`"
   probe.claim = ("%s %s %s"):format(shorten(subject, 100), probe.relation,
     shorten(check_value(given, probe), 50))
-  for _, key in ipairs(SENT_FIELDS) do sent[key] = probe[key] end
-  probe.text = json.encode(sent)
+  probe.sent = {}
+  for _, key in ipairs(SENT_FIELDS) do probe.sent[key] = probe[key] end
   core.declare_probe()
   return probe
 end
@@ -102,11 +103,12 @@ function probes.prepare(list, events)
 end
 
 local function try(probe)
-  local number, problem = core.start_probe(probe.text, probe.timeout + SPARE_TIME)
+  local number, problem = core.start_probe(json.encode(probe.sent), probe.timeout + SPARE_TIME)
   if not number then return "info", problem end
   while true do
     sleep(POLL)
     local status, reason = core.probe_outcome(number)
+    if status == "ok" then probe.sent.has_succeeded = true end
     if status then return status, reason end
   end
 end

@@ -97,7 +97,12 @@ end
 -- Reports a missing program even if the command hides its errors and its status, as `a 2>/dev/null | wc -l` does.
 local SHELL = [[exec 9>&2; command_not_found_handle() { printf '\1%s\1' "$1" >&9; return 127; }; eval "set --; $1"]]
 local NOT_EXECUTABLE, NOT_FOUND = 126, 127
-local LACKS = { "No such file or directory", "Read-only file system" } -- the pod of Litmus may have that file
+
+-- The pod of Litmus may have a file that this machine lacks. But a server that has lost a file gives the same error. A
+-- command that has succeeded has all that it needs here. For any other, harrow cannot tell, so it gives no verdict.
+local function may_lack_file(probe, errors)
+  return not probe.has_succeeded and (errors:find("No such file or directory") or errors:find("Read%-only file system"))
+end
 
 local function try_command(probe)
   for host in probe.command:gmatch("https?://([%w.-]+)%f[^%w.$@{-]") do
@@ -116,7 +121,9 @@ local function try_command(probe)
     failure, is_unable = compare(probe, trim(output),
       "it printed " .. quote(trim(output)) .. (remark ~= "" and ", with the error" .. remark or ""))
   end
-  for _, text in ipairs(LACKS) do is_unable = is_unable or errors:find(text, 1, true) ~= nil end
+  if failure and may_lack_file(probe, errors) then
+    return failure .. " (if that file is the system's, run the probe before the fault, too)", UNABLE
+  end
   return failure, is_unable or status == NOT_FOUND
 end
 
