@@ -59,7 +59,8 @@ io "$fails, path: '/data/**/*.wal', methods: [READ]"
 expect_hits "two stars match any directories, but only in the volume" 'load:/data/1.wal load:/data/old/2.wal'
 io "$fails, path: /data/index, methods: [fsync]" 'action: fault, errno: 28, volumePath: /logs' \
     "action: latency, delay: 2s, volumePath: /data, path: '/data/[!i].wal', methods: [fsync]"
-expect_hits "overlapping faults each hit their own files" 'append:/logs/3.wal slow-sync:/data/1.wal sync:/data/index'
+expect_hits "overlapping faults each hit their own files" \
+    'append:/logs/3.wal load:/logs/3.wal slow-sync:/data/1.wal sync:/data/index sync:/logs/3.wal'
 io "$fails, path: /data/index, methods: [write]" "$fails, path: '/data/*.log'"
 expect_hits "a pattern may match nothing" append:/data/index
 expect_said "that fault has no effect, although another has" 0 'left out: 1 fault .*no effect'
@@ -73,6 +74,18 @@ if [ "$world" = sim ]; then
 else
     expect_hits "a delay of writes spares reads and syncs" slow-append:/logs/3.wal
 fi
+
+# dd overwrites a byte, which needs no space.
+script='echo x >/data/f; while sleep 1; do cat /data/f; sync /data/f;
+  echo y | busybox dd of=/data/f conv=notrunc status=none; done'
+{ sed '/args:/,$d' db.yaml && echo "      args: ['${script//$'\n'/}']"; } >errors.yaml
+for error in '28:No space left on device' '30:Read-only file system'; do
+    io "action: fault, errno: ${error%:*}, volumePath: /data"
+    rm -rf store
+    run run e.yaml --target errors.yaml --world "$world" --seed 1 --no-report --set after=1
+    expect_same "reads, writes and syncs fail with the errno ${error%:*}" \
+        "$(grep ": ${error#*:}$" store/*/db/log | cut -d: -f1 | sort -u | xargs)" 'cat dd sync'
+done
 
 # The sync of one file goes on when its own fault ends, and the other's still hangs.
 cat >s.lua <<'END'

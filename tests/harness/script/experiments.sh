@@ -31,6 +31,20 @@ selector() { mesh PodChaos "action: pod-kill, mode: one, selector: {$1}"; }
 network() { mesh NetworkChaos "$db, action: $1"; }
 schedule() { mesh Schedule "schedule: '$1', type: PodChaos, podChaos: {action: pod-kill, $db}"; }
 
+extensions() {
+    mesh PodChaos "action: pod-kill, $db"
+    mkdir upper && cp e.yaml upper/KILL.YAML && cp t.lua T.LUA
+    run draw upper/KILL.YAML --target T.LUA
+    expect_run "the case of an extension does not matter" 0 'process.kill'
+    echo 'return { time = 9, workload = register {}, nemesis = experiment "KILL.YAML" }' >upper/USES.LUA
+    run draw upper/USES.LUA --target T.LUA
+    expect_status "nor does it in a scenario" 0
+    rm upper/* && echo 'return { time = 2, min_ops = 1, workload = register {} }' >upper/CALM.LUA
+    mesh PodChaos 'action: pod-kill, mode: one, selector: {}' && cp e.yaml upper/KILL.YML
+    run test upper --seeds 1..1
+    expect_said "a suite finds such files" 0 CALM KILL
+}
+
 selectors() {
     selector 'labelSelectors: {tier: data}' && gives 'count = 1, who = . service = "db" '
     gives 'service = "db", who = "leader"' --set map=tier=data:leader
@@ -126,7 +140,8 @@ chaos_mesh() {
     mesh IOChaos "$db, action: latency, delay: 1s, methods: [read]" && gives 'omitted = .*reads take no simulated time'
     mesh IOChaos "$db, action: latency, delay: 1s, methods: [write, flush]" && gives 'omitted = .*only read, write'
     mesh IOChaos "$db, action: fault, errno: 28, volumePath: /d, path: '/d/**/*'"
-    gives 'disk.full.nodes\).*all files'
+    gives 'disk.error.*errno = 28.*read = 1.*all files'
+    mesh IOChaos "$db, action: fault, errno: 38" && refused ENOSYS
     mesh IOChaos "$db, action: fault, errno: 5, volumePath: /d, path: '/d/*.wal'" && gives 'file = "/\*\*/\*.wal"'
     mesh IOChaos "$db, action: fault, errno: 5, volumePath: /d, path: '*.wal'" && refused 'begins with /d/'
     mesh PodChaos "$db, action: pod-kill, scheduler: {cron: '@every 20s'}" && gives 'every = 20.*as a Schedule'
@@ -307,6 +322,7 @@ else
     chaos_mesh
     engines
     names_and_http
+    extensions
     yaml
 fi
 finish

@@ -189,6 +189,8 @@ no_verdict() {
     expect_run "nor does a missing program" 2 "lacks cannot run: this machine has no program 'no-such-program'"
     expect_run "a command cannot write to the user's files" 2 'writes cannot run.*mine.txt: Read-only'
     expect_same "and they stay as they are" kept "$(cat mine.txt)"
+    engine "$(cmd lost Edge 'mkdir /tmp/once 2>&- && echo 0 || cat /tmp/lost')" >e.yaml
+    ends "a command that has worked is judged whatever its error says" 1 'probe lost.*No such file'
     engine "$(cmd count EOT 'echo 3' int '>=' 4)" >e.yaml
     ends "a wrong output is invalid" 1 "probe count.*it printed '3'"
     echo '--- { apiVersion: v1, kind: Secret, metadata: { name: a, namespace: shop }, stringData: { a: quince77 } }' \

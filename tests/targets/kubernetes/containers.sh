@@ -96,6 +96,19 @@ faults() {
     write_pod "$watch" "$watch"
     chaos IOChaos 'action: fault, errno: 5, volumePath: /own, containerNames: [side]'
     expect_hit "IOChaos finds the volume in its container" ' fails|'
+    watch='echo x >/all/file; try() { while sleep 0.2; do "$@" 2>&- || { echo $1; break; }; done; }
+        load() { read -r _ </all/file; }; store() { echo x >>/all/file; }
+        try load & try store & try sync /all/file & sleep 9999'
+    write_pod "$watch" "$watch"
+    chaos IOChaos 'action: fault, errno: 5, volumePath: /all, containerNames: [side]'
+    go e.yaml --set after=1
+    expect_same "$world: it spares the other container of a shared volume" \
+        "$status $main $(sort store/*/web*/side.log | xargs)" '0  load store sync'
+    [ "$world" = local ] || { run replay last && expect_said "the run replays" 0 same; }
+    write_pod 'sleep 9999' "$watch"
+    chaos IOChaos 'action: fault, errno: 5, volumePath: /all'
+    go e.yaml --set after=1
+    expect_same "$world: whose calls are no effect of the fault" "$status $side" '2 '
     for kind in 'IOChaos action: fault, errno: 5' 'DNSChaos action: error' 'TimeChaos timeOffset: 1s'; do
         chaos "${kind%% *}" "${kind#* }, containerNames: [proxy]"
         expect_refused "${kind%% *} needs a container that runs" 'no container proxy' run e.yaml --target m.yaml

@@ -3,9 +3,13 @@
 # Tier: ci owners sim
 # Tier: nightly services sim
 # Tier: ci sidecars sim
+# Tier: ci reboots sim
+# Tier: ci large_maps sim
 # Tier: nightly real-time owners local
 # Tier: nightly real-time services local
 # Tier: nightly real-time sidecars local
+# Tier: nightly real-time reboots local
+# Tier: nightly real-time large_maps local
 # shellcheck disable=SC2016,SC2317
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
@@ -147,6 +151,49 @@ services() {
     go s.lua
     expect_says "a pod without power stays in its Service for 50 s" \
         "$(awk '/SAW failed/ { last = $1 } END { print int(last) }' store/*/logs.txt)" '^(4[5-9]|5[0-3])$'
+}
+
+field() { echo "{ name: $1, valueFrom: { fieldRef: { fieldPath: $2 } } }"; }
+
+reboots() {
+    can "a pod without power" fuse || return 0
+    serve='echo $IP >/srv/ip; httpd -p 80 -h /srv; echo SAW $UID at $IP'
+    ask='until wget -qO- http://web/ip | grep 101 && wget -qO- http://web-0.pods/ip | grep 101; do sleep 0.2; done 2>&-'
+    {
+        workload StatefulSet web "containers: [$(container web "$serve" \
+            "env: [$(field IP status.podIP), $(field UID metadata.uid)],
+            volumeMounts: [{ name: srv, mountPath: /srv }],"), $(container side)],
+            volumes: [{ name: srv, emptyDir: {} }]" 'serviceName: pods,'
+        workload Deployment user "containers: [$(container user "${ask//wget/timeout 1 wget}; echo SAW it is found")]"
+        service web 'ports: [port: 80]' && service pods 'clusterIP: None'
+    } >m.yaml
+    echo 'return { time = 9, disk_faults = true, name_faults = true, nemesis = function(cluster)
+      sleep(1) cluster:during(disk.power_loss("web"), 0.5)
+      sleep(5) cluster:during(process.kill("web", { delete = true }), 0.1) end }' >s.lua
+    filter='grep -E at|found' go s.lua
+    expect_saw "after a power loss, the same pod has a new address, to which its names lead" \
+        '^0 web-0-0 at 10.77.0.2\|web-0-0 at 10.77.0.101\|it is found\|web-0-1 at 10.77.0.102\|$'
+    [ "$world" = local ] || { run replay last && expect_said "the run replays" 0 same; }
+}
+
+large_maps() {
+    map() { # kind and field, name, number of keys, size of each value
+        printf -- '---\napiVersion: v1\nkind: %s\nmetadata: { name: %s }\n%s:\n' "${1% *}" "$2" "${1#* }"
+        for i in $(seq "$3"); do printf "  %s%d: value-%0*d\n" "$2" "$i" "$4" "$i"; done
+    }
+    {
+        map 'ConfigMap data' page 300 3000 && map 'Secret stringData' key 70 20 && map 'ConfigMap data' VAR 500 9
+        workload Deployment web "containers: [$(container web \
+            'for d in a b c; do echo SAW $(ls /$d | wc -l) $(cat /$d/* | wc -c); done; echo SAW $(set | grep -c ^VAR)' \
+            'envFrom: [configMapRef: { name: VAR }], volumeMounts: [{ name: a, mountPath: /a },
+             { name: b, mountPath: /b }, { name: c, mountPath: /c }],')],
+            volumes: [{ name: a, configMap: { name: page } }, { name: b, secret: { secretName: key } },
+              { name: c, projected: { sources: [configMap: { name: page }, secret: { name: key }] } }]"
+    } >m.yaml
+    calm "$([ "$world" = sim ] && echo 1 || echo 5)"
+    go s.lua
+    expect_saw "a container gets all keys of large maps" '^0 web on web\|300 901800\|70 1820\|370 903620\|500\|'
+    [ "$world" = local ] || { run replay last && expect_said "the run replays" 0 same; }
 }
 
 sidecars() {

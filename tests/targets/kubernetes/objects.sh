@@ -49,19 +49,21 @@ exports() {
         object v1 Endpoints kubernetes && object v1 Endpoints web
         object discovery.k8s.io/v1 EndpointSlice web-x 'labels: { kubernetes.io/service-name: web }'
     } >export.yaml
-    echo 'x-harrow: { without: [Cluster] }' >m.harrow.yaml
+    echo 'x-harrow: { without: [Cluster, CronJob] }' >m.harrow.yaml
     loads <export.yaml
     expect_said "the warnings say what differs from the cluster" 0 \
         'makes by itself: 1 ControllerRevision, 1 EndpointSlice, 2 Endpoints, 1 Job, 2 Pod, 1 ReplicaSet, 1 Service' \
-        'Pod/evicted .*Pod/leaving .*Job/broken .*CronJob/backup .it runs at most once an hour' \
+        'Pod/evicted .*Pod/leaving .*Job/broken .*CronJob/backup' \
         'the Job migrate has completed, but runs again'
     expect_services "each workload of an export runs once" 'db, orphan, web'
     rm m.harrow.yaml
 
     loads < <(pod web && object v1 Endpoints db && object batch/v1 CronJob a '' 'spec: { schedule: "* * * * *" }' &&
-        object batch/v1 CronJob b '' 'spec: { schedule: "@every 1m" }')
-    expect_said "the user's own Endpoints and frequent CronJobs are refused" 254 'no controller for a Endpoints' \
-        '^  m.yaml:13: kind: .*CronJob.*also in line 18'
+        object batch/v1 CronJob b '' 'spec: { schedule: "0 3 * * *" }')
+    expect_said "the user's own Endpoints and CronJobs are refused" 254 'no controller for a Endpoints' \
+        '^  m.yaml:13: kind: .*without: \[CronJob\].*also in line 18'
+    loads < <(pod web && object batch/v1 CronJob a '' 'spec: { schedule: "* * * * *", suspend: true }')
+    expect_status "a suspended CronJob never runs, so it is left out" 0
 
     echo 'x-harrow: { services: { cache: { count: 0 } } }' >m.harrow.yaml
     { pod web '' 'envFrom: [configMapRef: { name: cache }]' && pod cache && object v1 ConfigMap cache; } >m.yaml
@@ -86,6 +88,36 @@ directories() {
         loads < <(object v1 Pod web '' "$line")
         expect_said "a template gets advice" 254 'm.yaml:5: .*`helm template`'
     done
+}
+
+expect_pods() { # what, their number, the target
+    run run s.lua --target "${3:-m.yaml}" --seed 1 --no-report --json
+    expect_same "$1" "$(jq .nodes out.txt)" "$2"
+}
+
+autoscalers() {
+    scaled() { # the kind of the workload, its replicas, the autoscaler's range, its metadata
+        object apps/v1 "$1" web 'namespace: shop' "spec: { ${2:+replicas: $2,} template: { spec: $(pod_spec) } }"
+        object autoscaling/v2 HorizontalPodAutoscaler scaler "${4:-}" \
+            "spec: { scaleTargetRef: { kind: Deployment, name: web }, $3, metrics: [{ type: Resource }] }"
+    }
+    local range='minReplicas: 3, maxReplicas: 4'
+    scaled Deployment '' "$range" >m.yaml && expect_pods "without replicas, the minimum counts" 3
+    scaled Deployment 2 "$range" >m.yaml && expect_pods "and so it does with fewer" 3
+    scaled Deployment 9 "$range" >m.yaml && expect_pods "the maximum is a limit, too" 4
+    scaled Deployment 2 'maxReplicas: 4' >m.yaml && expect_pods "a number in the range stays" 2
+    scaled Deployment 2 "$range" 'namespace: other' >m.yaml && expect_pods "an autoscaler has its namespace" 2
+    scaled StatefulSet 2 "$range" >m.yaml && expect_pods "and its kind" 2
+    { scaled Deployment 0 "$range" && pod db; } >m.yaml && expect_services "it starts no stopped workload" db
+
+    scaled Deployment '' "$range" >M.YAML
+    for settings in M.harrow.yml M.HARROW.YAML; do
+        echo 'x-harrow: { services: { web: { count: 2 } } }' >$settings
+        expect_pods "the count in $settings overrides it" 2 M.YAML
+        mv $settings last-settings
+    done
+    cp last-settings M.harrow.yml && cp last-settings M.harrow.yaml
+    expect_refused "two files of settings are refused" 'M.harrow.yaml and M.harrow.yml' draw s.lua --target M.YAML
 }
 
 roles() {
@@ -130,6 +162,7 @@ limits() {
 
 exports
 directories
+autoscalers
 roles
 limits
 finish

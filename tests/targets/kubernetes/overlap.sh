@@ -92,8 +92,13 @@ world=
 
 go 'for _ = 1, 4 do delete(cluster, 1) sleep(1) end' --json
 expect_same "the slots of pods that are gone are used again" "$status ${#pods[@]} $(grep -c late-pod out.txt)" "0 5 0"
-go 'for _ = 1, 3 do delete(cluster, 5) end'
-expect_run "without a free slot, the new pod waits, and a note says so" 0 'could not start beside the old.*no free slot'
+go 'for _ = 1, 7 do delete(cluster, 20) end'
+expect_run "without a free slot, the new pod waits, and the run is unknown" 2 'no free slot.*owner: daemon-set'
+echo 'x-harrow: { services: { web: { pod: { owner: daemon-set } } } }' >app.harrow.yaml
+go 'for _ = 1, 2 do delete(cluster, 2) end'
+expect_says "with the suggested line, each pod waits, and keeps its hook" "$status $calls" "^0 .*hook-in-${pods[1]} "
+expect_none "and no old pod calls after a new one" "$(grep -E "${pods[1]} .*\bweb " <<<"$calls")"
+rm app.harrow.yaml
 go 'cluster:during(process.kill("web", { delete = true }), 0.1) await(cluster)' --pcap
 expect_same "a run without such a deletion has no extra slots" "$status $(find store -name '*.slot*')" "0 "
 
@@ -137,6 +142,8 @@ echo '{ apiVersion: chaos-mesh.org/v1alpha1, kind: PodChaos, metadata: { name: e
 run run evict.yaml --target app.yaml --seed 1 --time 14 --no-report
 expect_run "a claim for one machine makes the new pod wait, as under Kubernetes" 1 'Failed test'
 sed -i s/ReadWriteOnce/ReadWriteMany/ app.yaml
-run run evict.yaml --target app.yaml --seed 1 --time 14 --no-report
-expect_run "an outage is not blamed on a pod that only harrow made wait" 2 'had to wait.*same persistent volume'
+sed -i '/^apiVersion: v1$/,$d' app.yaml && rm app.harrow.yaml
+go 'delete(cluster, 250) sleep(3)'
+expect_says "two pods use a claim for many machines at once" "$status $log" '^0 .*start web-[a-z]{5} [0-9.]+ \[id\]'
+expect_says "so the old one reads what the new one wrote" "$(grep -c "url:/${pods[1]}" store/*/db/log)" '^[5-9]$'
 finish
