@@ -269,7 +269,7 @@ struct fault_evidence {
 /* Combine the conditions of two active faults, as faults.def specifies. */
 struct link_condition link_condition_add(struct link_condition a, struct link_condition b);
 struct disk_condition disk_condition_add(struct disk_condition a, struct disk_condition b);
-int disk_condition_errno(const struct disk_condition *c); /* of the calls that it makes fail */
+int disk_condition_errno(const struct disk_condition *c);             /* of the calls that it makes fail */
 void link_condition_begin(struct link_condition *c, uint64_t now_ns); /* sets c's nonzero MOMENT fields to now_ns */
 
 struct node_condition { /* the combined effect of the active faults on one node; all zero if none */

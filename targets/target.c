@@ -17,7 +17,7 @@
 #include "targets/target_secrets.h"
 #include "targets/translation/translation.h"
 
-#define FILE_BYTES_MAX (8u << 20) /* one that was translated from manifests has their ConfigMaps */
+#define FILE_BYTES_MAX (8u << 20)               /* one that was translated from manifests has their ConfigMaps */
 #define PROGRAM_COMPUTE_LIMIT_NS (5 * NS_PER_S) /* short, so that an endless loop soon ends the run */
 
 static struct target *loaded;

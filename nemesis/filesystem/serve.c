@@ -326,8 +326,8 @@ static void on_read(fuse_req_t request, fuse_ino_t number, size_t size, off_t of
     struct disk_condition c = file_condition(f, n, caller_of(request));
     if (refuse_unaligned(request, file, size, offset)) return;
     filesystem_count(f, &f->counters.reads, 1);
-    if (reply_if_error(request, disturb_call(request, n, &c, read_delay_of, c.read_error_ppm, &f->counters.read_errors)))
-        return;
+    int error = disturb_call(request, n, &c, read_delay_of, c.read_error_ppm, &f->counters.read_errors);
+    if (reply_if_error(request, error)) return;
 
     /* What a container reads that the fault spares must not stay in the cache either. */
     struct disk_condition of_file = file_condition(f, n, ANY_CALLER);
@@ -335,7 +335,8 @@ static void on_read(fuse_req_t request, fuse_ino_t number, size_t size, off_t of
     uint8_t *data = xmalloc(size);
     ssize_t got = mapped_read(n, data, size, (uint64_t)offset);
     if (reads_are_faulty(&of_file)) n->was_read = true;
-    if (got > 0 && call_is_hit(request, n, c.read_rot_ppm, &f->counters.bits_rotted)) flip_random_bit(f, data, (size_t)got);
+    if (got > 0 && call_is_hit(request, n, c.read_rot_ppm, &f->counters.bits_rotted))
+        flip_random_bit(f, data, (size_t)got);
     if (!reply_if_error(request, got < 0 ? filesystem_record_error(f, errno) : 0))
         fuse_reply_buf(request, (char *)data, (size_t)got);
     free(data);

@@ -22,6 +22,7 @@
 struct confinement;
 
 #define CONFINEMENT_MOUNTS_MAX 1032u /* those of a target file, and the volumes of an image */
+
 struct confinement_view {   /* the files of a container, which programs see in place of the machine's */
     const char *root, *tmp; /* the folders that become / and /tmp */
     const char *directory;  /* a folder in it that is created if it is missing */

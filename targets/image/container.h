@@ -13,18 +13,19 @@
  *| log. A command that harrow starts separately, such as a health check, can write to these paths only if it runs as
  *| root. */
 
-#define CONTAINER_MOUNTS_MAX 1000u /* each file of a ConfigMap is one, and needs a descriptor while its container starts */
+/* Each file of a ConfigMap is a mount, and needs a descriptor while its container starts. */
+#define CONTAINER_MOUNTS_MAX 1000u
 
 struct container_mount {
     enum mount_type { MOUNT_VOLUME, MOUNT_BIND, MOUNT_TMPFS, MOUNT_TEXT } type;
     const char *source; /* the name of a volume, the absolute path of what is bound, or NULL */
     const char *target; /* an absolute path in the image */
     bool read_only;
-    const char *from;    /* of a volume: the one-shot service from whose volume of that name it is copied, or NULL */
-    const char *content; /* of MOUNT_TEXT */
-    uint32_t mode;       /* of MOUNT_TEXT: its permissions, or 0 for the usual ones */
-    const char *subpath; /* of a volume: the relative path of the part that is mounted, or NULL */
-    bool ephemeral;      /* of a volume: it is lost when its pod is deleted */
+    const char *from;     /* of a volume: the one-shot service from whose volume of that name it is copied, or NULL */
+    struct bytes content; /* of MOUNT_TEXT; otherwise `data` is NULL */
+    uint32_t mode;        /* of MOUNT_TEXT: its permissions, or 0 for the usual ones */
+    const char *subpath;  /* of a volume: the relative path of the part that is mounted, or NULL */
+    bool ephemeral;       /* of a volume: it is lost when its pod is deleted */
 };
 
 struct container_options {

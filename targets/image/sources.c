@@ -271,7 +271,8 @@ static int search_path(const char *path, struct archive_search *s, struct error 
     int failed = 0;
     for (int count = scandir(path, &files, NULL, alphasort), i = 0; i < count; free(files[i++])) {
         char *file = xformat("%s/%s", path, files[i]->d_name);
-        if (!failed && fnmatch(ARCHIVE_PATTERN, files[i]->d_name, FNM_EXTMATCH | FNM_CASEFOLD) == 0) failed = search_path(file, s, e);
+        if (!failed && fnmatch(ARCHIVE_PATTERN, files[i]->d_name, FNM_EXTMATCH | FNM_CASEFOLD) == 0)
+            failed = search_path(file, s, e);
         free(file);
     }
     free(files);

@@ -28,10 +28,13 @@ local function add_files(files, workload, container, source, default_mode)
   local data = reference and sources.data(workload, source.secret and "Secret" or "ConfigMap", reference)
   if not data then return end
   local items = reference.items or {}
-  for key, value in pairs(items[1] and {} or data) do add(key, sources.as_text(reference, key, value)) end
+  local function content(place, key) -- harrow could not mask a binary Secret
+    return source.secret and sources.as_text(place, key, data[key]) or data[key]
+  end
+  for key in pairs(items[1] and {} or data) do add(key, content(reference, key)) end
   for _, item in ipairs(items) do
     if data[item.key] then
-      add(item.path, sources.as_text(item, item.key, data[item.key]), item.mode)
+      add(item.path, content(item, item.key), item.mode)
     elseif not reference.optional then
       values.refuse(item, "key", "%s has no key %s", reference.name or reference.secretName, item.key)
     end

@@ -293,7 +293,7 @@ void host_add_slots(struct host *h); /* for host_init */
 bool host_shares_folder(struct host *h, uint8_t slot);
 /* Returns the start of the paths beside that folder which only this slot uses. The caller frees it. */
 char *host_slot_path(const struct host *h, uint8_t slot);
-void host_free_names(struct host *h);                         /* the last step of host_ops.free */
+void host_free_names(struct host *h); /* the last step of host_ops.free */
 
 /* log_pipe.c */
 int host_log_pipe(struct host_log *log, struct error *e); /* returns a descriptor that leads to the log, or -1 */

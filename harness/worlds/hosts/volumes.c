@@ -205,7 +205,7 @@ static int write_text(const struct host *h, uint8_t node, const struct container
     out->source = path;
     out->read_only = true;
     if (access(path, F_OK) == 0) return 0;
-    if (folder_make_parents(path) || file_write(path, bytes_str(m->content)) || (m->mode && chmod(path, m->mode)))
+    if (folder_make_parents(path) || file_write(path, m->content) || (m->mode && chmod(path, m->mode)))
         return error_set(e, "cannot write %s: %s", path, strerror(errno));
     return 0;
 }
@@ -251,8 +251,7 @@ static int place_mount(struct host *h, uint8_t node, const struct host_program *
     uint32_t pod = p->container.pod_number; /* its containers have different mounts */
     if (m.type == MOUNT_TMPFS) return pod && m.source ? place_in_sandbox(h, node, &m, memory, &out->source, e) : 0;
     if (m.type == MOUNT_TEXT)
-        return write_text(h, node, &m, pod ? hash_bytes(bytes_str(m.content), m.mode) : view->mounts_count, memory, out,
-                          e);
+        return write_text(h, node, &m, pod ? hash_bytes(m.content, m.mode) : view->mounts_count, memory, out, e);
     if (m.type == MOUNT_VOLUME && pod && !m.from) return place_pod_volume(h, node, m, pod, memory, &out->source, e);
     if (m.type == MOUNT_VOLUME && is_in_image) content = arena_take(memory, xformat("%s%s", p->image->root, m.target));
     if (m.from && find_handed_on(h, &m, memory, &content, e)) return -1;

@@ -374,9 +374,9 @@ static void check_mount(const struct schema_reader *r, struct container_mount *m
         fnmatch("[[:alnum:]_]*([[:alnum:]_.-])", m->source, FNM_EXTMATCH) != 0)
         schema_fail(r, "mounts", "mounts: '%s' is not the name of a volume; for a path, write type = \"bind\"",
                     m->source);
-    if ((m->type == MOUNT_TEXT) != (m->content != NULL))
+    if ((m->type == MOUNT_TEXT) != (m->content.data != NULL))
         schema_fail(r, "mounts", "mounts: at %s, give both type = \"text\" and `content`, or neither", given);
-    if (m->mode && !m->content) schema_fail(r, "mounts", "mounts: at %s, `mode` needs type = \"text\"", given);
+    if (m->mode && !m->content.data) schema_fail(r, "mounts", "mounts: at %s, `mode` needs type = \"text\"", given);
     if (m->from) check_volume_origin(r, m);
     if (m->type == MOUNT_BIND && *m->source != '/')
         m->source = keep_text(r, xformat("%s/%s", state_of(r->L)->target->folder, m->source));

@@ -182,7 +182,8 @@ large_maps() {
         for i in $(seq "$3"); do printf "  %s%d: value-%0*d\n" "$2" "$i" "$4" "$i"; done
     }
     {
-        map 'ConfigMap data' page 300 3000 && map 'Secret stringData' key 70 20 && map 'ConfigMap data' VAR 500 9
+        map 'ConfigMap data' page 300 3000 && echo 'binaryData: { zeros: AAD/AA== }'
+        map 'Secret stringData' key 70 20 && map 'ConfigMap data' VAR 500 9
         workload Deployment web "containers: [$(container web \
             'for d in a b c; do echo SAW $(ls /$d | wc -l) $(cat /$d/* | wc -c); done; echo SAW $(set | grep -c ^VAR)' \
             'envFrom: [configMapRef: { name: VAR }], volumeMounts: [{ name: a, mountPath: /a },
@@ -192,7 +193,7 @@ large_maps() {
     } >m.yaml
     calm "$([ "$world" = sim ] && echo 1 || echo 5)"
     go s.lua
-    expect_saw "a container gets all keys of large maps" '^0 web on web\|300 901800\|70 1820\|370 903620\|500\|'
+    expect_saw "a container gets all keys of large maps" '^0 web on web\|301 901804\|70 1820\|371 903624\|500\|'
     [ "$world" = local ] || { run replay last && expect_said "the run replays" 0 same; }
 }
 

@@ -371,7 +371,8 @@ static uint64_t hash_program(const struct host_program *p) {
     for (const struct container_mount *m = c->mounts; m < c->mounts + c->mounts_count; m++) {
         uint64_t checksum = 0;
         if (m->type == MOUNT_BIND && is_folder(m->source)) folder_copy(m->source, NULL, &checksum);
-        hash = hash_text(m->source, hash_text(m->target, hash_text(m->content, hash_mix(hash, checksum))));
+        hash = hash_bytes(m->content, hash_mix(hash, checksum));
+        hash = hash_text(m->source, hash_text(m->target, hash));
         hash = hash_mix(hash, (uint64_t)m->type << 1 | m->read_only);
     }
     return hash;

@@ -117,7 +117,7 @@ static int spawn(struct host *h, uint8_t node, struct host_program p, struct err
         const struct container_mount *m = &p.container.mounts[i];
         if (m->type == MOUNT_BIND)
             return error_set(e, "bind mounts do not work with --hosts; put %s into the image", m->source);
-        if (m->content || m->from)
+        if (m->content.data || m->from)
             return error_set(e, "`content` and `from` do not work with --hosts; put %s into the image", m->target);
     }
     if (p.container.groups) return error_set(e, "`groups` does not work with --hosts; put the groups into the image");
