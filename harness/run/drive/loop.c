@@ -211,8 +211,9 @@ static bool issue_op(struct runner *r) {
 }
 
 void loop_start_extra(struct runner *r, const struct request_owner *owner, uint8_t node, const struct gen_op *g) {
-    uint32_t op = history_invoke(r->history, now_ns(r), now_ns(r), r->loop.process[g->client], node,
-                                 recorded_function(g->f), g->key, g->argument);
+    uint64_t now = now_ns(r); /* read once: in real time, a second reading is later */
+    uint32_t op = history_invoke(r->history, now, now, r->loop.process[g->client], node, recorded_function(g->f),
+                                 g->key, g->argument);
     start_operation(r, owner, op, g);
 }
 
