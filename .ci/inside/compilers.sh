@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Compiles everything without a warning: with the newest gcc and clang of this Debian, and Ubuntu's default flags.
-# Both programs must give the recorded traces. .ci/systems runs this as root in a system that it has just made.
+# Both programs must give the recorded traces, and complete a run in real time. .ci/systems runs this as root in a
+# system that it has just made.
 set -euo pipefail
 
 # Ubuntu builds these into its compiler. Fortification needs optimized code, so the tests get some, too.
@@ -19,5 +20,10 @@ for family in gcc clang; do
     "$compiler" --version | sed -n 1p
     make -k -j"$(nproc)" BUILD=build/$family CC=$family WERROR=-Werror TEST_OPT=-Og \
         CFLAGS="$ubuntu -g0" all objects "$traces" >/dev/null && "$traces" || status=1
+
+    # The compilers evaluate arguments in opposite orders, and no trace shows that for readings of the real clock.
+    # On a busy machine, the run may be unknown.
+    build/$family/harrow run leader-isolation --world local --time 15 --seed 1 --no-report --out build/$family/store ||
+        [ $? -eq 2 ] || status=1
 done
 exit $status
