@@ -221,6 +221,9 @@ struct outcome runner_attempt(struct runner *r, const struct attempt *a, struct 
 
     struct outcome x = go_through_phases(r, a, out, e);
     if (x.status && a->leaves_no_run) record_discard(r);
+    bool loses_disks = r->folder && backend_is_real_time(r->backend) && secrets_exist() && !a->options.keep_disks;
+    if (x.status && !a->leaves_no_run && loses_disks) /* such a run has no notes */
+        fprintf(stderr, "note: %s\n", note_rows[NOTE_SECRET_DISKS].text);
     if (x.status) record_failed(r, e->text);
     clean_up_run(r, x.status || out->verdict == VERDICT_INVALID);
     return x;

@@ -66,6 +66,35 @@ int run_resolve_scenario(const struct run_options *o, struct buffer *out, struct
     return failed;
 }
 
+void run_conceal_generated(const struct run_options *o, json_t *generated) {
+    const char *part;
+    json_t *record;
+    json_object_foreach(generated, part, record) {
+        json_t *text = json_object_get(record, "text");
+        if (!json_is_string(text)) continue;
+        struct buffer concealed = {};
+        run_conceal_scenario(o, bytes_str(json_string_value(text)), &concealed);
+        json_string_set_nocheck(text, buffer_text(&concealed));
+        buffer_free(&concealed);
+    }
+}
+
+int run_resolve_generated(const struct run_options *o, json_t *generated, struct error *e) {
+    const char *part;
+    json_t *record;
+    json_object_foreach(generated, part, record) {
+        json_t *text = json_object_get(record, "text");
+        if (!json_is_string(text)) continue;
+        struct run_options of_part = *o;
+        struct buffer resolved = {};
+        of_part.scenario_text = bytes_str(json_string_value(text));
+        if (run_resolve_scenario(&of_part, &resolved, e)) return -1;
+        json_string_set_nocheck(text, buffer_text(&resolved));
+        buffer_free(&resolved);
+    }
+    return 0;
+}
+
 bool run_history_has_secrets(const struct runner *r) {
     if (!target_secrets(r->target)->count) return false;
     for (size_t i = 0; i < r->world->caveats.notes.count; i++)

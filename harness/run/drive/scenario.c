@@ -76,12 +76,15 @@ static struct script *load_script(const struct run_options *o, struct unknown_ke
                                 .name_capabilities = capabilities_offered(target, backend) & FAULT_DYNAMIC_NAMES,
                                 .messages = messages,
                                 .messages_count = messages ? MESSAGE_KINDS_MAX : 0};
-    if (!has_secret_reference(o->scenario_text)) return script_load(o->scenario_name, o->scenario_text, &so, e);
+    if (!o->generated && !has_secret_reference(o->scenario_text))
+        return script_load(o->scenario_name, o->scenario_text, &so, e);
 
     struct buffer text = {};
-    struct script *s = run_resolve_scenario(o, &text, e)
-                           ? NULL
-                           : script_load(o->scenario_name, bytes_of(text.data, text.size), &so, e);
+    json_t *generated = json_deep_copy(o->generated);
+    so.generated = generated;
+    bool is_resolved = !run_resolve_scenario(o, &text, e) && !run_resolve_generated(o, generated, e);
+    struct script *s = is_resolved ? script_load(o->scenario_name, bytes_of(text.data, text.size), &so, e) : NULL;
+    json_decref(generated);
     buffer_free(&text);
     return s;
 }

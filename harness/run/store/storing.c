@@ -152,7 +152,9 @@ static char *options_json(const struct runner *r) {
         json_object_update_new(root, json_pack("{s:f, s:f}", "sync_min", ns_to_seconds(w->sync_min_ns), "sync_max",
                                                ns_to_seconds(w->sync_max_ns)));
     if (r->target->services.count) json_object_set_new(root, "services", services_json(&r->target->services));
-    if (r->scenario->generated) json_object_set(root, "generated", r->scenario->generated);
+    json_t *generated = json_deep_copy(r->scenario->generated);
+    run_conceal_generated(o, generated);
+    if (generated) json_object_set_new(root, "generated", generated);
     if (run_refused_steps(o, false))
         json_object_set_new(root, "refused_steps", steps_json(run_refused_steps(o, false)));
     json_t *load = load_json(r->scenario);

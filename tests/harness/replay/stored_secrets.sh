@@ -187,6 +187,11 @@ disks() {
     expect "the result says how to get the disks" \
         [ "$(jq '.notes | any(.id == "target/secret-disks")' out.txt)" = true ]
     expect_none "no file of the results has a secret" "$(files_with_secrets)"
+    manifest quince-one | sed 's/httpd;/exit 3;/; s/^spec:/&\n  restartPolicy: Never/; s/^      image: app/&\
+      readinessProbe: { tcpSocket: { port: 80 } }/' >start.yaml
+    keep run s.lua --target start.yaml --world local --seed 1 --out results
+    expect_says "so does a run that fails to start" "$out$err" 'run again with --keep-disks'
+    expect_none "and it leaves no secret either" "$(files_with_secrets)"
     run run s.lua --target m.yaml --world local --seed 1 --out asked --keep-disks
     expect "--keep-disks keeps them" grep -rq quince-one asked/*/web/d*/volumes
 

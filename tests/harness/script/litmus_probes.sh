@@ -197,7 +197,11 @@ no_verdict() {
         >>web.yaml
     sed -i 's/^          image: app$/&\n          envFrom: [secretRef: { name: a }]/' web.yaml
     engine "$(cmd login EOT 'echo 3 # quince77')" >e.yaml
-    ends "a secret in a command is masked, and noted" 1 'experiment contains the value of a secret.*echo 3 # \*{8}`'
+    ends "a secret in a command is masked" 1 'echo 3 # \*{8}`'
+    expect_none "and the stored experiment does not have it" "$(grep -rl quince77 store out.txt err.txt || true)"
+    [ "$world" = sim ] || return 0
+    run replay last
+    expect_said "but it replays" 1 'the same as in the stored run'
 }
 
 if [ "${1-}" = translation ]; then
