@@ -8,7 +8,6 @@
 
 #include "base/lua/inherit.h"
 
-#define ROWS_MAX 64
 #define PATH_BYTES 128 /* of a name such as "programs[2].argv" in a message; a longer one is cut */
 #define STACK_SLOTS 12 /* that one level of nesting uses at most */
 
@@ -145,10 +144,17 @@ static const char **sorted_names(const struct schema_reader *r, size_t *names_co
     return names;
 }
 
-static uint64_t row_bit(const struct schema_field *fields, const char *name) {
-    for (size_t i = 0; fields[i].name; i++)
-        if (*fields[i].name == *name && strcmp(fields[i].name, name) == 0) return UINT64_C(1) << i;
-    return 0;
+/* Returns the index of the row with this name, or of the one without a name that ends the schema. */
+static size_t find_row(const struct schema_field *fields, const char *name) {
+    size_t i = 0;
+    while (fields[i].name && (*fields[i].name != *name || strcmp(fields[i].name, name) != 0)) i++;
+    return i;
+}
+
+static size_t count_rows(const struct schema_field *fields) {
+    size_t count = 0;
+    while (fields[count].name) count++;
+    return count;
 }
 
 const char *join_names(lua_State *L, const char *const *names, size_t count) {
@@ -168,11 +174,11 @@ void schema_report_unknown(const struct schema_reader *r, const char *name, cons
 
 static void report_unknown_keys(const struct schema_reader *r, const struct schema_field *fields, size_t items_count) {
     int table = lua_gettop(r->L);
-    size_t names_count, keys_count, known_count = 0;
-    const char **names = sorted_names(r, &names_count, &keys_count), *known[ROWS_MAX];
-    for (; fields[known_count].name; known_count++) known[known_count] = fields[known_count].name;
+    size_t names_count, keys_count, known_count = count_rows(fields);
+    const char **names = sorted_names(r, &names_count, &keys_count), *known[known_count + 1];
+    for (size_t i = 0; i < known_count; i++) known[i] = fields[i].name;
     for (size_t i = 0; i < names_count; i++, lua_settop(r->L, table))
-        if (!row_bit(fields, names[i])) schema_report_unknown(r, names[i], known, known_count);
+        if (find_row(fields, names[i]) == known_count) schema_report_unknown(r, names[i], known, known_count);
     if (keys_count > names_count + items_count)
         report(r, NULL, lua_pushfstring(r->L, "every field needs a name, as in { %s = ... }", fields->name),
                !r->tolerant);
@@ -180,43 +186,40 @@ static void report_unknown_keys(const struct schema_reader *r, const struct sche
 }
 
 /* Most fields are absent from most tables, so one pass over the keys finds the rows that are worth a lookup. */
-static uint64_t read_fields(const struct schema_reader *r, const struct schema_field *fields, size_t items_count,
-                            void *out) {
+static void read_fields(const struct schema_reader *r, const struct schema_field *fields, size_t items_count,
+                        void *out) {
     lua_State *L = r->L;
-    uint64_t present = 0, given = 0;
-    size_t others = 0;
+    size_t count = count_rows(fields), others = 0;
+    bool present[count + 1] = {};
     for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) {
-        uint64_t bit = lua_type(L, -2) == LUA_TSTRING ? row_bit(fields, lua_tostring(L, -2)) : 0;
-        present |= bit;
-        others += !bit;
+        size_t row = lua_type(L, -2) == LUA_TSTRING ? find_row(fields, lua_tostring(L, -2)) : count;
+        present[row] = true;
+        others += row == count;
     }
     if (others > items_count) report_unknown_keys(r, fields, items_count);
     if (lua_getmetatable(L, -1)) { /* the table may inherit any field */
-        present = UINT64_MAX;
+        memset(present, true, sizeof present);
         lua_pop(L, 1);
     }
     struct schema_path key = {r->path};
     struct schema_reader inner = *r;
     inner.path = &key;
-    for (size_t i = 0; fields[i].name; i++) {
-        assert(i < ROWS_MAX);
-        if (!(present >> i & 1) && !fields[i].required) continue;
+    for (size_t i = 0; i < count; i++) {
+        if (!present[i] && !fields[i].required) continue;
         key.name = inner.name = inner.field = fields[i].name;
         if (lua_getfield(L, -1, inner.name) != LUA_TNIL) {
             schema_read_value(&inner, &fields[i], out);
-            given |= UINT64_C(1) << i;
         } else if (fields[i].required) {
             schema_fail(r, NULL, "%s is missing; it must be %s", inner.name, type_names[fields[i].type]);
         }
         lua_pop(L, 1);
     }
-    return given;
 }
 
-uint64_t schema_read(const struct schema_reader *r, const struct schema_field *fields, void *out) {
+void schema_read(const struct schema_reader *r, const struct schema_field *fields, void *out) {
     luaL_checkstack(r->L, STACK_SLOTS, NULL);
     check_type(r, SCHEMA_TABLE, false);
-    return read_fields(r, fields, 0, out);
+    read_fields(r, fields, 0, out);
 }
 
 static void read_nested_fields(const struct schema_reader *r, const struct schema_field *row, size_t items_count,

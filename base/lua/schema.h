@@ -68,9 +68,8 @@ struct schema_reader {
     const struct schema_path *path; /* of the current value; NULL for the one at which reading began */
 };
 
-/* Both read the value on top of the stack, and leave it there. schema_read returns the mask of the rows that the table
- * has; a schema has at most 64. */
-uint64_t schema_read(const struct schema_reader *r, const struct schema_field *fields, void *out);
+/* Both read the value on top of the stack, and leave it there. */
+void schema_read(const struct schema_reader *r, const struct schema_field *fields, void *out);
 void schema_read_value(const struct schema_reader *r, const struct schema_field *row, void *out);
 _Noreturn void schema_fail(const struct schema_reader *r, const char *field, const char *format, ...) PRINTF_LIKE(3, 4);
 /* Reports a field that is none of the known ones, and suggests the one that was meant. */

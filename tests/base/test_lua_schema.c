@@ -40,7 +40,6 @@ static const struct schema_field fields[] = {
 
 static struct arena memory;
 static struct example result;
-static uint64_t given;
 static struct error message;
 
 static void report(const struct schema_reader *r, const char *field, const char *text, bool fatal) {
@@ -50,7 +49,7 @@ static void report(const struct schema_reader *r, const char *field, const char 
 }
 
 static int read_argument(lua_State *L) {
-    given = schema_read(&(struct schema_reader){L, &memory, report, .name = "it"}, fields, &result);
+    schema_read(&(struct schema_reader){L, &memory, report, .name = "it"}, fields, &result);
     assert_int_equal(lua_gettop(L), 1);
     return 0;
 }
@@ -70,7 +69,6 @@ static void values_reach_their_members(void **state) {
     assert_string_equal(read_source("return { count = 3.0, color = 'blue', time = 1.001, words = { 'a', 'b' }, "
                                     "entries = { z = 'x\\0y', a = 5 }, inner = { deep = { share = 0.5 } } }"),
                         "");
-    assert_int_equal(given, 0x7b); /* all but `flag`, which keeps its default */
     assert_true(result.count == 3 && result.color == 2 && result.flag && result.share == 0.5);
     assert_int_equal(result.time_ns, 1001 * NS_PER_MS);
     assert_true(result.words_count == 2 && strcmp(result.words[1], "b") == 0 && !result.words[2]);
