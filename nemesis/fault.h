@@ -256,7 +256,7 @@ struct node_names node_names_of(uint32_t mask);
  *   DISK         calls                        those that it disturbed
  *   PREEMPT      calls and breakpoints        those at which a thread was held
  *   MEMBERS      1                            1 if the members changed
- *   UPKEEP       tasks                        those that have not failed
+ *   UPKEEP       tasks                        those that succeeded, or during which their node went down
  *   DNS          queries for its names        those that got another answer, or none
  *   TWIN         frames to the twin's peers   the same
  *   LIE          messages that it is about    those that it changed, repeated or withheld

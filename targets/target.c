@@ -126,6 +126,7 @@ static int describe_fields(struct target *t, struct error *e) {
     t->has_digest = third_party_has(t->file, "digest");
     t->may_exit = third_party_has(t->file, "may_exit");
     t->stays_down = third_party_has(t->file, "stays_down");
+    t->waits_for_restart = third_party_has(t->file, "waits_for_restart");
     t->failover_ns = facts.failover_ns;
     t->recovery_ns = facts.recovery_ns;
     t->repaired_files = facts.repaired_files;

@@ -26,18 +26,19 @@ struct target {
     struct target *of_service;      /* describes each of them as a target of its own; see target_of_node */
 
     /* How its nodes run. */
-    bool runs_in_process;  /* harrow can simulate its nodes without processes, which is cheap and always repeatable */
-    bool third_party;      /* harrow did not write its nodes, so it watches their logs and files */
-    bool routed;           /* harrow carries its messages: it sees and counts each one, and cannot corrupt any */
-    bool takes_settings;   /* the scenario's settings, such as election_timeout, reach its nodes */
-    bool takes_timeouts;   /* its file takes election_timeout and heartbeat, if the scenario sets one of them */
-    bool has_data_folder;  /* a node finds an empty folder `data` in its own */
-    bool has_prepare;      /* its nodes need the files that `prepare` makes */
-    bool has_own_folder;   /* its file is on disk, and may have programs beside it */
-    bool runs_as_nobody;   /* its programs refuse to run as root */
-    bool may_exit;         /* a node that exits by itself is no failure */
-    bool stays_down;       /* and is not restarted */
-    bool may_exit_joining; /* a new node may exit until the cluster has accepted it */
+    bool runs_in_process;   /* harrow can simulate its nodes without processes, which is cheap and always repeatable */
+    bool third_party;       /* harrow did not write its nodes, so it watches their logs and files */
+    bool routed;            /* harrow carries its messages: it sees and counts each one, and cannot corrupt any */
+    bool takes_settings;    /* the scenario's settings, such as election_timeout, reach its nodes */
+    bool takes_timeouts;    /* its file takes election_timeout and heartbeat, if the scenario sets one of them */
+    bool has_data_folder;   /* a node finds an empty folder `data` in its own */
+    bool has_prepare;       /* its nodes need the files that `prepare` makes */
+    bool has_own_folder;    /* its file is on disk, and may have programs beside it */
+    bool runs_as_nobody;    /* its programs refuse to run as root */
+    bool may_exit;          /* a node that exits by itself is no failure */
+    bool stays_down;        /* and is not restarted */
+    bool waits_for_restart; /* a node needs one after a failed write */
+    bool may_exit_joining;  /* a new node may exit until the cluster has accepted it */
     uint64_t compute_limit_ns; /* the processor time for which simulated time may stand still; 0: the default */
     uint64_t start_limit_ns;   /* the time in which its nodes must first be ready; 0: that of its driver */
 

@@ -2,6 +2,6 @@
  * slowest shipped one, ZooKeeper, declares 20 s. */
 #pragma once
 
-#include "base/clock.h"
+#include "base/base.h"
 
 #define FAILOVER_DEFAULT_NS (30 * NS_PER_S)

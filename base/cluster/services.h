@@ -19,7 +19,8 @@ struct service {
     bool is_shipped;    /* a target file of harrow's describes it */
     bool is_stock;      /* its image has none of the application's own programs */
     bool has_leader;    /* it has a function that could name one: `status`, `leader` or `leaders` */
-    bool may_exit;      /* it says so, or has a restart policy */
+    bool may_exit;      /* it says so */
+    bool restarts;      /* it has a restart policy, and does not say may_exit = false */
     bool from_zero;     /* its nodes are named like the pods of a StatefulSet: db-0, db-1 and so on */
 };
 

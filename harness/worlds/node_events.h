@@ -3,6 +3,8 @@
 
 #include "nemesis/disk_faults.h"
 
+#define PROBATION_NS                                                                                                   \
+    (5 * NS_PER_S)            /* a service without a health check may take this long to show that it has started */
 #define SHELL_SIGNAL_BASE 128 /* a shell whose command died of a signal exits with this plus the signal */
 
 /* What went wrong, according to the signal or the message. Stored runs have these numbers. */
@@ -19,16 +21,18 @@ struct node_phase { /* the state of a program at an exit or a failure */
     bool stopping;  /* harrow had sent it SIGTERM */
     bool joining;   /* it belongs to a new member, which had never been ready */
     bool leaving;   /* the node was removed, or harrow had just asked for that */
+    bool unproven;  /* it has no health check, has just started, and has called another node; so it may be starting */
     bool unhealthy; /* it is a pod, and was stopping because a probe had failed */
 };
 
 /* Where an exit or a failure happened in a third-party program. The history owns the texts. They are NULL for a bundled
  * node, and in the runs of earlier releases. */
 struct failure_place {
-    const char *cause;    /* the same for each occurrence of a bug */
-    const char *headline; /* the place and the program's own message; NULL if harrow found no report or stack */
-    const char *stack;    /* a line for each of the top frames, or NULL */
-    bool is_expected;     /* the target file's `may_crash` names it */
+    const char *cause;     /* the same for each occurrence of a bug */
+    const char *headline;  /* the place and the program's own message; NULL if harrow found no report or stack */
+    const char *stack;     /* a line for each of the top frames, or NULL */
+    bool is_expected;      /* the target file's `may_crash` names it */
+    bool is_network_error; /* the message says that a connection failed or timed out */
 };
 
 struct node_exit { /* a program ended, and harrow had not killed it; or one of its descendants crashed */
@@ -41,6 +45,9 @@ struct node_exit { /* a program ended, and harrow had not killed it; or one of i
     uint32_t text;       /* the id of an interned text: how the process ended, and the end of its log */
     char last_line[144]; /* of its log, apart from stack frames, or the signal's name; "" if `text` says why */
     bool of_child;       /* the program itself may still run */
+    bool says_fatal;     /* it has an error status, and calls the error fatal in its last line */
+    uint8_t program;     /* of the node */
+    uint64_t life_ns;    /* for how long the program had run */
     struct failure_place place;
 };
 
@@ -63,13 +70,21 @@ struct node_failure { /* what a third-party node wrote to its log or its file of
     uint64_t log_offset;
 };
 
-struct client_incident {       /* a client program has exited by itself, or has not answered an operation in time */
-    uint64_t from_ns, time_ns; /* when it last got a request, and when harrow noticed; 0 before the run began */
+/* A client program has exited by itself, has reported a failure and goes on, or has not answered an operation in time.
+ * Times are 0 before the run began. */
+struct client_incident {
+    uint64_t from_ns, time_ns; /* when it got its last request; when harrow noticed, or that request timed out */
     uint32_t client;           /* from 1; 0 if the program was not serving one client */
-    bool is_overdue;           /* otherwise it has exited, and the rest describes that */
-    uint8_t status;            /* the exit status, or 128 + the signal */
-    uint8_t crash_signal;      /* or 0 */
-    bool is_memory_error, was_ready;
+
+    bool is_overdue;
+    uint64_t until_ns; /* when it answered after all, or harrow stopped waiting */
+    uint32_t op;       /* the operation's index in the history, plus one; 0 if that is unknown */
+    uint8_t node;      /* which it had to ask */
+
+    bool goes_on;         /* a thread or a handler has failed; otherwise the program has exited */
+    uint8_t status;       /* the exit status, or 128 + the signal */
+    uint8_t crash_signal; /* or 0 */
+    bool is_memory_error, is_runtime_error, was_ready;
     bool after_unknown; /* its last answer was "info" */
     struct failure_place place;
 };

@@ -141,10 +141,12 @@ struct node_status {
     uint8_t role;    /* enum role */
     uint8_t leader;  /* the leader according to this node, or NODE_NONE */
     uint64_t term, commit_index, applied_index, last_index, state_hash;
-    uint64_t snapshot_bytes; /* of a snapshot that is still arriving; only the simulator knows it */
-    struct observation seen; /* only if `opaque`; bundled nodes report each change, and form one group */
-    const char *trouble;     /* of a pod: what keeps it from being up, or NULL; the history owns the text */
-    bool on_probation;       /* of a pod: its liveness probe may be about to restart it */
+    uint64_t snapshot_bytes;   /* of a snapshot that is still arriving; only the simulator knows it */
+    struct observation seen;   /* only if `opaque`; bundled nodes report each change, and form one group */
+    const char *trouble;       /* of a pod: what keeps it from being up, or NULL; the history owns the text */
+    bool on_probation;         /* of a pod: its liveness probe may be about to restart it */
+    uint32_t stopped_programs; /* mask of those that do not run */
+    uint64_t started_ns;       /* the latest start of any of its programs; 0 if that was before the run began */
 };
 
 struct node_counters {         /* only the simulator of the bundled protocols counts these; elsewhere they are 0 */
@@ -243,8 +245,8 @@ struct world_ops {
     /* Asks the leader to hand over to a node. False if there is no leader or the target cannot transfer. */
     bool (*transfer)(struct world *w, uint8_t to);
     struct node_status (*node_status)(const struct world *w, uint8_t node);
-    /* Only for third-party nodes. Returns why a node that is up did not say that it leads, or "". */
-    struct error (*role_error)(const struct world *w, uint8_t node);
+    /* Only for third-party nodes. Returns why a node that runs is not ready, or did not say that it leads; or "". */
+    struct error (*poll_error)(const struct world *w, uint8_t node);
     /* Returns the mask of the nodes to which this one has opened a connection or sent a datagram. May be NULL. */
     uint32_t (*callees)(const struct world *w, uint8_t node);
     void (*counters)(const struct world *w, struct world_counters *out);
@@ -267,6 +269,9 @@ struct world_ops {
     /* Only with the workload `tests`. After the recovery, call it regularly until it returns true: it runs the last
      * commands. `settled` says that the system has had its time to recover. */
     bool (*finish_tests)(struct world *w, bool settled);
+    /* Only with a client program. After the recovery, call it regularly until it returns true: the programs have
+     * answered all operations, and harrow has seen which of them still run. */
+    bool (*finish_clients)(struct world *w);
     /* Only with a sparse suite. Tells that a fault will begin at this time, so that the suite can start before it. */
     void (*announce_fault)(struct world *w, uint64_t time_ns);
     /* Starts one try of a step's probe, which is given as JSON, and returns its number. Returns -1 with e set if it

@@ -103,10 +103,11 @@ struct state {
     const char *failure;           /* the last failure code of the current call, or NULL */
     const char *traceparent;       /* of the current call, or NULL */
     struct route *route;           /* of the current call if that is an operation, or NULL */
-    char unreachable[64];          /* the address and port of the last connection that could not be opened */
-    uint64_t kept_hash;            /* of the last text that reason_on_top has written to its log */
-    size_t kept_bytes;             /* of all such texts */
-    int cancel_fd;                 /* becomes readable to cancel the current call */
+    const struct third_party_call *call; /* the current one of a slot, or NULL */
+    char unreachable[64];                /* the address and port of the last connection that could not be opened */
+    uint64_t kept_hash;                  /* of the last text that reason_on_top has written to its log */
+    size_t kept_bytes;                   /* of all such texts */
+    int cancel_fd;                       /* becomes readable to cancel the current call */
     _Atomic bool cancelled;
 };
 
@@ -254,6 +255,8 @@ void libraries_open(lua_State *L); /* sets the globals of the file */
 void client_program_open(lua_State *L);
 void tests_field_open(lua_State *L);    /* likewise: if it has `tests` and no operations, adds the fields for none */
 int client_program_start(lua_State *L); /* starts the program unless it runs, and waits until it is ready */
+/* Takes the words of a command and a directory. Returns them with ./ and ../ relative to that directory. */
+int resolve_paths_for_lua(lua_State *L);
 void outcomes_open(lua_State *L); /* adds ok, fail, info, retry and answered_by to the table on top of the stack */
 
 /* Registers the type of a module's objects, and leaves the table of its functions on the stack. */
@@ -324,7 +327,9 @@ struct third_party_pool {
     uint64_t healed_ns, deadline_ns; /* see third_party_recovery_begins; 0 until then */
     struct epochs epochs;
     struct client_events client_events;
-    struct answered_state { /* the answers of status() that third_party_take_states has not passed on yet */
+    size_t client_events_taken;         /* before those in the list */
+    struct log_matcher *client_matcher; /* for the output of client programs; NULL until there is some */
+    struct answered_state {             /* the answers of status() that third_party_take_states has not passed on yet */
         struct state_report report;
         uint64_t time_ns;
     } *states;

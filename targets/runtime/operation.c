@@ -506,7 +506,8 @@ bool operation_run(struct slot *sl, struct work *w) {
     }
     state_begin(&sl->state, w->deadline_ns);
     if (*w->call.traceparent) sl->state.traceparent = w->call.traceparent;
-    if (w->call.starts_program) { /* if this fails, the next operation tries again and reports why */
+    sl->state.call = &w->call;
+    if (w->call.starts_program || w->call.looks_at_program) { /* after an error, the next operation reports it */
         state_protect(&sl->state, client_program_start, NULL, &e);
         return true;
     }

@@ -39,7 +39,7 @@ static bool run_call(struct slot *sl, struct work *w) {
     bool reusable = operation_run(sl, w);
     bool by_node = s->refused && !third_party_has(sl->pool->target, "client"); /* and not by a client program */
     if (w->status == THIRD_PARTY_FAIL && (w->call.change.given ? s->refused : by_node)) w->status = THIRD_PARTY_REFUSED;
-    if (s->io && !s->did_io && !w->call.starts_program && !w->call.preconnects)
+    if (s->io && !s->did_io && !w->call.starts_program && !w->call.looks_at_program && !w->call.preconnects)
         state_wait(s, -1, 0, state_now(s) + CALL_WITHOUT_IO_NS);
     return reusable;
 }
@@ -153,6 +153,7 @@ void third_party_pool_free(struct third_party_pool *p) {
     }
     shared_program_close(p);
     client_events_free(&p->client_events);
+    log_matcher_free(p->client_matcher);
     for (struct work *w = p->done, *next; w; w = next) {
         next = w->next;
         work_free(w);

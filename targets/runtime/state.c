@@ -52,6 +52,7 @@ void state_begin(struct state *s, uint64_t deadline_ns) {
     s->steps = HOOK_CALLS_MAX;
     s->traceparent = NULL;
     s->route = NULL;
+    s->call = NULL;
     s->expired = s->did_io = s->refused = s->broken = s->mistake = false;
     s->failure = NULL;
     lua_sethook(s->L, time_limit_hook, LUA_MASKCOUNT, INSTRUCTIONS_PER_HOOK);

@@ -171,8 +171,9 @@ int third_party_changed_timeouts(const struct third_party_target *t, const char 
 int third_party_timeouts(const struct third_party_target *t, const char *spec, uint64_t election_timeout_ns,
                          uint64_t heartbeat_ns, double seconds[2], struct error *e);
 
-#define LOG_WINDOW_BYTES 4096u /* what a pattern sees at once; its time can grow with the square of this */
-#define LOG_PATTERNS_MAX 64u   /* of failures and moments together, so that a mask can hold the matches */
+#define LOG_REPORT_NS (NS_PER_S / 2) /* a program has printed the rest of a report this long after its first line */
+#define LOG_WINDOW_BYTES 4096u       /* what a pattern sees at once; its time can grow with the square of this */
+#define LOG_PATTERNS_MAX 64u         /* of failures and moments together, so that a mask can hold the matches */
 /* The field `logs`: Lua patterns for log lines that are failures or moments. See docs/reference/target-file.md. */
 struct log_patterns {
     struct log_pattern {
@@ -349,14 +350,16 @@ struct third_party_call {
     struct third_party_value argument;   /* for cas, the list [expected, new] */
     uint32_t node;                       /* the node to ask, 0-based */
     uint64_t timeout_ns;                 /* the limit for the whole call */
+    uint32_t op;                         /* the operation's index in the history, plus one; or 0 */
     char traceparent[TRACEPARENT_BYTES]; /* the header of its HTTP requests, or "" */
     bool replaces_recipe;                /* `f` belongs to a workload, such as "dequeue" to `queue` */
-    bool starts_program; /* in place of an operation: start the client program, and wait until it is ready */
-    bool preconnects;    /* in place of an operation: connect to the node */
-    bool is_step_probe;  /* `key` is a probe of a step, as JSON text */
-    bool is_upkeep;      /* `f` is a task of `upkeep`; `key` (unless "") and the result are JSON texts */
-    bool is_pod_action;  /* `f` is one of pod_action_names */
-    uint8_t program;     /* the container of that action */
+    bool starts_program;   /* in place of an operation: start the client program, and wait until it is ready */
+    bool looks_at_program; /* likewise: see whether the client program has exited, and read what it has printed */
+    bool preconnects;      /* in place of an operation: connect to the node */
+    bool is_step_probe;    /* `key` is a probe of a step, as JSON text */
+    bool is_upkeep;        /* `f` is a task of `upkeep`; `key` (unless "") and the result are JSON texts */
+    bool is_pod_action;    /* `f` is one of pod_action_names */
+    uint8_t program;       /* the container of that action */
     struct third_party_change {
         bool given; /* `f` adds, promotes, demotes or removes a member, and `key` is the member's id */
         uint8_t member;

@@ -14,6 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/extensions.h"
 #include "harness/cli/target/project.h"
 #include "harness/cli/target/rule_advice.h"
 #include "harness/cli/target/template.h"
@@ -642,8 +643,7 @@ static int new_project(struct cli *c, const char *folder, const char *name) {
 }
 
 static int target_new(struct cli *c, const char *argument) {
-    size_t size = strlen(argument);
-    if (size >= 4 && strcmp(argument + size - 4, ".lua") == 0) size -= 4;
+    size_t size = size_without_extension(argument, ".lua");
     char *stem = xformat("%.*s", (int)size, argument), *path = xformat("%s.lua", stem);
     const char *slash = strrchr(stem, '/'), *name = slash ? slash + 1 : stem;
     struct error e = {{0}};

@@ -2,16 +2,18 @@
 #include "harness/run/facts/store.h"
 
 static const struct field phase_fields[] = {
-    {FIELD(node_phase, starting, AS_FLAG)},  {FIELD(node_phase, stopping, AS_FLAG)},
-    {FIELD(node_phase, joining, AS_FLAG)},   {FIELD(node_phase, leaving, AS_FLAG)},
-    {FIELD(node_phase, unhealthy, AS_FLAG)}, {0},
+    {FIELD(node_phase, starting, AS_FLAG)},
+    {FIELD(node_phase, stopping, AS_FLAG)},
+    {FIELD(node_phase, joining, AS_FLAG)},
+    {FIELD(node_phase, leaving, AS_FLAG)},
+    {FIELD(node_phase, unhealthy, AS_FLAG)},
+    {FIELD(node_phase, unproven, AS_FLAG)},
+    {0},
 };
 static const struct field place_fields[] = {
-    {FIELD(failure_place, cause, AS_STRING)},
-    {FIELD(failure_place, headline, AS_STRING)},
-    {FIELD(failure_place, stack, AS_STRING)},
-    {FIELD(failure_place, is_expected, AS_FLAG)},
-    {0},
+    {FIELD(failure_place, cause, AS_STRING)},          {FIELD(failure_place, headline, AS_STRING)},
+    {FIELD(failure_place, stack, AS_STRING)},          {FIELD(failure_place, is_expected, AS_FLAG)},
+    {FIELD(failure_place, is_network_error, AS_FLAG)}, {0},
 };
 static const struct field exit_fields[] = {
     {FIELD(node_exit, time_ns, AS_INTEGER)},
@@ -24,6 +26,9 @@ static const struct field exit_fields[] = {
     {FIELD(node_exit, text, AS_INTERNED)},
     {FIELD(node_exit, last_line, AS_TEXT)},
     {FIELD(node_exit, of_child, AS_FLAG)},
+    {FIELD(node_exit, says_fatal, AS_FLAG)},
+    {FIELD(node_exit, program, AS_INTEGER), .below = PROGRAMS_MAX},
+    {FIELD(node_exit, life_ns, AS_INTEGER)},
     {FIELD(node_exit, place, AS_OBJECT), place_fields},
     {0},
 };
@@ -54,9 +59,14 @@ static const struct field client_incident_fields[] = {
     {FIELD(client_incident, time_ns, AS_INTEGER)},
     {FIELD(client_incident, client, AS_INTEGER)},
     {FIELD(client_incident, is_overdue, AS_FLAG)},
+    {FIELD(client_incident, until_ns, AS_INTEGER)},
+    {FIELD(client_incident, op, AS_INTEGER)},
+    {FIELD(client_incident, node, AS_NODE), .below = NODES_MAX},
+    {FIELD(client_incident, goes_on, AS_FLAG)},
     {FIELD(client_incident, status, AS_INTEGER)},
     {FIELD(client_incident, crash_signal, AS_INTEGER)},
     {FIELD(client_incident, is_memory_error, AS_FLAG)},
+    {FIELD(client_incident, is_runtime_error, AS_FLAG)},
     {FIELD(client_incident, was_ready, AS_FLAG)},
     {FIELD(client_incident, after_unknown, AS_FLAG)},
     {FIELD(client_incident, place, AS_OBJECT), place_fields},
@@ -72,6 +82,7 @@ const struct field exit_facts_fields[] = {
     {FIELD_LIST(exit_facts, failures, failures_count, AS_OBJECT), failure_fields},
     {FIELD_LIST(exit_facts, deliveries, deliveries_count, AS_OBJECT), delivery_fields},
     {FIELD(exit_facts, clients, AS_OBJECT), client_incidents_fields},
+    {FIELD_ARRAY(exit_facts, callees, AS_NODES), .by_node = true},
     {FIELD(exit_facts, may_exit, AS_FLAG)},
     {FIELD(exit_facts, may_exit_joining, AS_FLAG)},
     {FIELD(exit_facts, has_target_file, AS_FLAG)},

@@ -89,6 +89,7 @@ void collect_exits(const struct runner *r, struct facts *f) {
                              .byzantine = world_byzantine_nodes(w),
                              .events = w->activity.events};
     collect_deliveries(r, f);
+    for (uint8_t node = 0; node < f->nodes && w->ops->callees; node++) x->callees[node] = w->ops->callees(w, node);
 
     const char *invariant = "invariant";
     if (!x->bundled || !x->looks_inside || !(x->violation = w->ops->violation(w, &invariant))) return;

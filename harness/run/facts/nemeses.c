@@ -14,8 +14,8 @@ static void collect_leaders(const struct runner *r, struct facts *f) {
         const struct shape_group *group = group_of_node(&r->declared.shape, node);
         if (n->leaderless || (group && group->leaders == LEADERS_NONE)) continue;
         n->never_led |= 1u << node;
-        struct error e = r->world->ops->role_error(r->world, (uint8_t)node);
-        if (!*e.text) continue;
+        struct error e = r->world->ops->poll_error(r->world, (uint8_t)node);
+        if (!*e.text || !r->world->ops->node_status(r->world, (uint8_t)node).up) continue;
         n->reporting_roles |= 1u << node;
         n->role_error = arena_copy(&f->arena, e.text, strlen(e.text) + 1);
     }

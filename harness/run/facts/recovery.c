@@ -41,7 +41,6 @@ static const struct field node_view_fields[] = {
     {FIELD(node_view, trouble, AS_STRING)},
     {FIELD(node_view, exited, AS_FLAG)},
     {FIELD(node_view, exited_ns, AS_INTEGER)},
-    {FIELD(node_view, started_ns, AS_INTEGER)},
     {FIELD(node_view, exits, AS_INTEGER)},
     {FIELD(node_view, message, AS_STRING)},
     {0},

@@ -1,27 +1,16 @@
-/* Decides what excuses an exit or a reported failure.
+/* Decides what excuses an exit or a reported failure. There is one rule, `excuse`, for all programs: nodes, containers,
+ * sidecars, client programs and the tasks that these perform.
  *
  * A fault excuses an exit or a reported failure only through a "cause". A cause is something that the fault really
  * delivered to that node, at or before the time of the failure. That a fault was active is not enough, or any crash
  * during a long fault would pass. For example, a node may exit after a failed sync. It may not exit during
  * `disk.error` before any of its calls has failed. Nor may it die of SIGSEGV while it shuts down. */
-#include "harness/run/judge/facts.h"
+#include "harness/run/judge/disturbances.h"
 #include "harness/run/judge/slight.h"
 #include "harness/run/judge/unsupported_calls.h"
+#include "nemesis/process/crash.h"
 
 #define NOTICE_NS (5 * NS_PER_S) /* a node may take this long to notice a fault that has ended, and to shut down */
-
-bool node_may_exit(const struct facts *f, uint32_t node) {
-    const struct service *s = service_of_node(&f->application, node);
-    return s ? s->may_exit : f->exits.may_exit;
-}
-
-bool was_delivered(const struct facts *f, enum delivery_kind kind, uint8_t node, uint64_t after_ns) {
-    for (size_t i = 0; i < f->exits.deliveries_count; i++) {
-        const struct delivery *d = &f->exits.deliveries[i];
-        if (d->kind == kind && d->node == node && d->last_ns > after_ns) return true;
-    }
-    return false;
-}
 
 static bool lost_power(const struct facts *f, uint8_t node, uint64_t from_ns, uint64_t to_ns) {
     for (size_t i = 0; i < f->exits.deliveries_count; i++) {
@@ -71,9 +60,17 @@ static bool lost_power(const struct facts *f, uint8_t node, uint64_t from_ns, ui
  *| timeout and a cancellation count, too. */
 struct incident { /* an exit or a failure */
     uint64_t time_ns;
-    uint8_t node;
+    uint8_t node; /* NODE_NONE for a client program */
     enum failure_subject subject;
     struct node_phase phase;
+    const struct failure_place *place;
+    enum incident_form {
+        PLAIN_EXIT, /* the program has reported no failure */
+        FATAL_EXIT, /* it has given up because of an error */
+        CRASH,      /* it has died of a signal, or one of its threads has ended with a panic or an exception */
+        BAD_LINE,   /* it has printed what its target file or its own assertion calls a failure */
+    } form;
+    bool of_child;
 };
 
 /* What a node got is a cause for this long:
@@ -84,7 +81,8 @@ struct incident { /* an exit or a failure */
  * - A clock that is wrong by more than 10 ms: until 5 s after the fault has ended. A drifting clock takes time to
  *   get that far. It is also a cause for all other nodes, which see that clock.
  * - Bad data: for the rest of the run, since the node may read it at any later time. A faked sync does no damage
- *   until a power loss drops what it has not written.
+ *   until a power loss drops what it has not written. It is also a cause for a client program, which may be sent
+ *   that data.
  * - A kill, a power loss or an I/O error: for each later process of the node, until that process has been ready.
  *   That process may find a half-written file. If it never becomes ready, `recovers` fails.
  *
@@ -92,7 +90,8 @@ struct incident { /* an exit or a failure */
  * slow disk gives a program no wrong input. */
 static bool is_cause(const struct facts *f, const struct delivery *d, struct incident x) {
     assert(x.subject != SUBJECT_MEMORY);
-    if (d->first_ns > x.time_ns || (d->node != x.node && d->kind != DELIVERY_WRONG_CLOCK)) return false;
+    bool is_passed_on = d->kind == DELIVERY_WRONG_CLOCK || (d->kind == DELIVERY_BAD_DATA && x.node == NODE_NONE);
+    if (d->first_ns > x.time_ns || (d->node != x.node && !is_passed_on)) return false;
     uint64_t end_ns = f->history->faults[d->fault].end_ns;
     uint64_t after_ns = NOTICE_NS + (d->kind == DELIVERY_STALL ? d->amount_ns : 0);
     bool recent = x.time_ns <= end_ns || x.time_ns - end_ns <= after_ns, any = x.subject == SUBJECT_OTHER;
@@ -119,17 +118,43 @@ static const char *find_cause(const struct facts *f, struct incident x) {
     return latest ? history_text(f->history, f->history->faults[latest->fault].name) : NULL;
 }
 
-/* An exit is "allowed" if the target file has `may_exit`, or if harrow has sent SIGTERM. It is also allowed if the
- * node has been removed, or if harrow asked for its removal in the last 15 s. Of these, only `may_exit` allows a
- * runtime error. */
-static const char *find_cause_or_allowance(const struct facts *f, struct incident x) {
+/* Returns the name of what had just disturbed the program, or a node that it uses; or NULL. */
+static const char *find_disturbance(const struct facts *f, struct incident x) {
+    struct disturbances all = disturbances_of(f, x.node);
+    const char *name = NULL;
+    for (const struct disturbance *d = all.list; d < all.list + all.count && d->start_ns < x.time_ns; d++)
+        if (!d->is_task && (x.time_ns <= d->end_ns || x.time_ns - d->end_ns <= NOTICE_NS)) name = d->name;
+    free(all.list);
+    return name;
+}
+
+/* The rule. A crash at a call that harrow does not support is not the program's fault. For all others, in this order:
+ *
+ * 1. `may_crash` allows what it names, but a memory error only in a child. Nothing else excuses a memory error.
+ * 2. A cause excuses what it fits.
+ * 3. Nothing else excuses a runtime error or a bad line.
+ * 4. A program may stop in any other way if harrow has asked it to, or if it has `may_exit`.
+ * 5. Some programs are restarted by design: a service with a restart policy, and a client program. Such a program
+ *    may exit plainly. It may give up instead of waiting for what it needs: while it starts, or at a network error.
+ *    A fatal exit with any other message needs a disturbance that has reached the program. */
+static const char *excuse(const struct facts *f, struct incident x) {
+    if (unsupported_call_before(f, x.node, x.time_ns, x.place)) return UNSUPPORTED_CALL_EXCUSE;
+    if (x.place->is_expected && (x.of_child || x.subject != SUBJECT_MEMORY)) return "may_crash";
+    if (x.subject == SUBJECT_MEMORY) return NULL;
+
     const char *cause = find_cause(f, x);
-    if (cause || x.subject == SUBJECT_MEMORY) return cause;
-    const char *declared = f->application.count ? "may_exit or a restart policy" : "may_exit";
-    /* harrow has asked the node to stop, which is no reason for a runtime error. */
-    if (x.subject != SUBJECT_RUNTIME && (x.phase.leaving || x.phase.stopping))
-        return x.phase.leaving ? "its removal" : "SIGTERM";
-    return node_may_exit(f, x.node) ? declared : NULL;
+    if (cause || x.subject == SUBJECT_RUNTIME || x.form == BAD_LINE) return cause;
+
+    bool is_client = x.node == NODE_NONE;
+    const struct service *service = is_client ? NULL : service_of_node(&f->application, x.node);
+    if (x.phase.leaving) return "its removal";
+    if (x.phase.stopping) return "SIGTERM";
+    if (service ? service->may_exit : !is_client && f->exits.may_exit) return "may_exit";
+
+    if (!is_client && !(service && service->restarts)) return NULL;
+    if (x.form == PLAIN_EXIT || x.phase.starting || x.phase.unproven) return "its restart policy";
+    if (x.place->is_network_error) return "a network error";
+    return x.form == FATAL_EXIT ? find_disturbance(f, x) : NULL;
 }
 
 static bool may_exit_joining(const struct facts *f, const struct node_exit *x) {
@@ -142,23 +167,40 @@ bool exit_is_routine(const struct facts *f, const struct node_exit *x) {
     return x->phase.stopping || x->phase.leaving || may_exit_joining(f, x);
 }
 
+static enum incident_form form_of_exit(const struct node_exit *x) {
+    if (signal_is_crash(x->signal ? x->signal : x->status - SHELL_SIGNAL_BASE)) return CRASH;
+    return x->status && x->place.headline ? CRASH : x->says_fatal ? FATAL_EXIT : PLAIN_EXIT;
+}
+
 const char *exit_excuse(const struct facts *f, const struct node_exit *x) {
     if (x->failed_assertion) return "failed assertion"; /* the check "invariants" reports these */
-    if (unsupported_call_before(f, x->node, x->time_ns, &x->place)) return UNSUPPORTED_CALL_EXCUSE;
     if (may_exit_joining(f, x)) return "may_exit_joining";
-    /* A program may let a child try something that can crash. */
-    if (x->place.is_expected && (x->of_child || x->subject != SUBJECT_MEMORY)) return "may_crash";
-    return find_cause_or_allowance(f, (struct incident){x->time_ns, x->node, x->subject, x->phase});
+    return excuse(
+        f, (struct incident){x->time_ns, x->node, x->subject, x->phase, &x->place, form_of_exit(x), x->of_child});
 }
 
 /* Some systems assert that their disk never fails. Any other assertion is about the system's own state, which must
  * survive all faults. */
-const char *failure_excuse(const struct facts *f, const struct node_failure *failure) {
-    struct incident x = {failure->time_ns, failure->node, failure->subject, failure->phase};
-    if (unsupported_call_before(f, x.node, x.time_ns, &failure->place)) return UNSUPPORTED_CALL_EXCUSE;
-    if (failure->kind == FAILURE_ASSERTION && x.subject != SUBJECT_IO) return NULL;
-    if (failure->place.is_expected && x.subject != SUBJECT_MEMORY) return "may_crash";
-    return failure->kind == FAILURE_PANIC ? find_cause_or_allowance(f, x) : find_cause(f, x);
+const char *failure_excuse(const struct facts *f, const struct node_failure *x) {
+    if (x->kind == FAILURE_ASSERTION && x->subject != SUBJECT_IO) return NULL;
+    return excuse(f, (struct incident){x->time_ns, x->node, x->subject, x->phase, &x->place,
+                                       x->kind == FAILURE_PANIC ? CRASH : BAD_LINE});
+}
+
+/* A client program has no other way to leave a request whose outcome is unknown, such as one that blocks, than to
+ * exit. That exit is plain, whatever it prints. Any other error status is a fatal exit: an exception that ends the
+ * program is how its driver has passed on the answer to a request. */
+const char *client_excuse(const struct facts *f, const struct client_incident *x) {
+    assert(!x->is_overdue);
+    bool has_error_status = x->status && x->status < SHELL_SIGNAL_BASE;
+    enum incident_form form = x->goes_on || x->crash_signal           ? CRASH
+                              : has_error_status && !x->after_unknown ? FATAL_EXIT
+                                                                      : PLAIN_EXIT;
+    enum failure_subject subject = x->is_memory_error    ? SUBJECT_MEMORY
+                                   : x->is_runtime_error ? SUBJECT_RUNTIME
+                                                         : SUBJECT_OTHER;
+    struct node_phase phase = {.starting = !x->was_ready || !x->time_ns};
+    return excuse(f, (struct incident){x->time_ns, NODE_NONE, subject, phase, &x->place, form});
 }
 
 bool has_unexcused_crash(const struct facts *f) {
@@ -167,5 +209,9 @@ bool has_unexcused_crash(const struct facts *f) {
         if (e->exits[i].place.headline && !exit_excuse(f, &e->exits[i])) return true;
     for (size_t i = 0; i < e->failures_count && e->looks_inside; i++)
         if (e->failures[i].place.headline && !failure_excuse(f, &e->failures[i])) return true;
+    for (size_t i = 0; i < e->clients.count; i++) { /* any other exit may come from a wrong password, say */
+        const struct client_incident *x = &e->clients.list[i];
+        if ((x->is_memory_error || x->is_runtime_error) && !client_excuse(f, x)) return true;
+    }
     return false;
 }

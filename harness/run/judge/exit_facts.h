@@ -24,6 +24,7 @@ struct exit_facts {
     struct delivery *deliveries;
     size_t deliveries_count;
     struct client_incidents clients;
+    uint32_t callees[NODES_MAX]; /* for each node, the mask of those to which it has connected or sent a datagram */
 
     bool may_exit, may_exit_joining; /* as the target declares */
     bool has_target_file;
@@ -44,7 +45,7 @@ struct exit_facts {
  * a service, which may be NULL, it covers only status 0 here. */
 static inline bool exit_is_crash(const struct node_exit *x, const struct service *service, bool may_exit) {
     if (x->phase.unhealthy && !x->of_child) return true;
-    if (service) may_exit = service->may_exit && !x->status && !x->signal;
+    if (service) may_exit = (service->may_exit || service->restarts) && !x->status && !x->signal;
     return !may_exit && !x->of_child && !x->place.is_expected && !x->phase.stopping && !x->phase.leaving &&
            !x->phase.joining;
 }
@@ -52,15 +53,17 @@ static inline bool exit_is_crash(const struct node_exit *x, const struct service
 struct facts;
 struct check_result;
 
-bool node_may_exit(const struct facts *f, uint32_t node); /* as the target or the node's service declares */
-/* Whether a fault delivered this to the node after that time. */
-bool was_delivered(const struct facts *f, enum delivery_kind kind, uint8_t node, uint64_t after_ns);
 /* Whether the program ended in an orderly way, as harrow expected: after SIGTERM, or while it left or joined. */
 bool exit_is_routine(const struct facts *f, const struct node_exit *x);
 /* Returns the name of what excuses an exit, or NULL if nothing does. */
 const char *exit_excuse(const struct facts *f, const struct node_exit *x);
 const char *failure_excuse(const struct facts *f, const struct node_failure *failure); /* the same */
+const char *client_excuse(const struct facts *f, const struct client_incident *x); /* and for one that is not overdue */
 /* Whether an exit or a default failure without an excuse has a report or a stack, which shows a bug of the program. */
 bool has_unexcused_crash(const struct facts *f);
+/* Returns the hashes of the causes of the crashes that fail the run. The caller frees them. */
+struct map64 failing_causes(const struct facts *f);
+/* Notes that a crash was excused, unless it is among those. */
+void note_crash(const struct map64 *failing, const struct failure_place *place, struct check_result *out);
 /* Sets a cause of this kind, whose detail names the exit. That must be one of f->exits.exits. */
 void name_exit(const struct facts *f, const struct node_exit *x, enum cause_kind kind, struct check_result *out);

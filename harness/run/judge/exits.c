@@ -4,6 +4,8 @@
 #include <signal.h>
 
 #include "harness/run/judge/crash_list.h"
+#include "harness/run/judge/recovery.h"
+#include "harness/run/judge/unsupported_calls.h"
 #include "history/logs.h"
 #include "nemesis/process/crash.h"
 
@@ -160,9 +162,31 @@ void name_exit(const struct facts *f, const struct node_exit *x, enum cause_kind
     name_log_line(out, kind, line);
 }
 
-/* A plain exit and a lost connection have no headline. A panic is a logged failure and an exit, and gets one note. */
-static void note_excused(const struct failure_place *place, bool is_declared, struct check_result *out) {
-    if (place->headline || (is_declared && place->cause))
+static void add_cause(struct map64 *causes, const struct failure_place *place) {
+    if (place->cause) map64_put(causes, hash_bytes(bytes_str(place->cause), 0), NULL);
+}
+
+static bool fails_run(const char *excuse) {
+    return !excuse || strcmp(excuse, UNSUPPORTED_CALL_EXCUSE) == 0; /* the run is then unknown */
+}
+
+/* A crash that has an excuse may also have occurred without one, or its node may have stayed down. */
+struct map64 failing_causes(const struct facts *f) {
+    const struct exit_facts *e = &f->exits;
+    uint32_t failed = recovery_failed_nodes(f);
+    struct map64 causes = {};
+    for (const struct node_exit *x = e->exits; x && x < e->exits + e->exits_count; x++)
+        if (fails_run(exit_excuse(f, x)) || (failed >> x->node & 1 && x->time_ns > f->recovery.healed_ns))
+            add_cause(&causes, &x->place);
+    for (const struct node_failure *x = e->failures; x && x < e->failures + e->failures_count; x++)
+        if (fails_run(failure_excuse(f, x))) add_cause(&causes, &x->place);
+    for (const struct client_incident *x = e->clients.list; x && x < e->clients.list + e->clients.count; x++)
+        if (!x->is_overdue && fails_run(client_excuse(f, x))) add_cause(&causes, &x->place);
+    return causes;
+}
+
+void note_crash(const struct map64 *failing, const struct failure_place *place, struct check_result *out) {
+    if (place->cause && !map64_get(failing, hash_bytes(bytes_str(place->cause), 0)))
         notes_printf(&out->notes, NOTE_EXCUSED_CRASH, "this crash was excused, but may be a bug: %s", place->cause);
 }
 
@@ -215,8 +239,10 @@ struct check_result exits_check(const struct facts *f) {
                                   : check_result_new("exits", VERDICT_UNKNOWN, "%zu exit%s: ", count, plural(count));
     result_decide(&out, count_measurement(unexcused, 0, "exits without an excuse"), JUDGED(count, "exits"));
     assert(out.verdict == exit_verdict(f, worst)); /* so the result names an exit that decides */
+    struct map64 failing = failing_causes(f);
     for (const struct node_exit *x = f->exits.exits; x < f->exits.exits + f->exits.exits_count; x++)
-        if (exit_excuse(f, x)) note_excused(&x->place, false, &out);
+        if (x->place.headline) note_crash(&failing, &x->place, &out); /* a plain exit has none */
+    map64_free(&failing);
     if (out.verdict == VERDICT_VALID) append_exits(f, &out);
     out.weakened = true; /* if it is valid, it has excused an exit that is not routine */
     detail_append(&out, "; %s at %.1f s: %s", node_name(worst->node).text, ns_to_seconds(worst->time_ns),
@@ -230,6 +256,7 @@ struct check_result exits_check(const struct facts *f) {
     if (out.verdict != VERDICT_INVALID) return out;
 
     name_exit(f, worst, CAUSE_CRASH, &out);
+    const struct service *service = service_of_node(&f->application, worst->node);
     struct buffer text = {0};
     crash_list_print(f, &text);
     if (worst->place.cause && !worst->place.stack && signal_is_crash(worst->signal) && f->setup.machine.real_time)
@@ -241,7 +268,10 @@ struct check_result exits_check(const struct facts *f) {
         buffer_printf(&text, "Nothing excuses a memory fault: no program has one on purpose.\n");
     else if (f->exits.has_target_file && (worst->of_child || worst->place.headline))
         buffer_printf(&text, MAY_CRASH_ADVICE);
-    else if (f->application.count)
+    else if (service && service->restarts)
+        buffer_printf(&text, "A restart policy allows a fatal exit only after a network error, or during a fault that "
+                             "reaches the service.\n" MAY_CRASH_ADVICE);
+    else if (service)
         buffer_printf(&text, "If this service exits by design, give it a `restart` policy, or may_exit = true.\n");
     else if (f->exits.has_target_file)
         buffer_printf(&text, "If these nodes exit by design, write may_exit = true in the target file.\n");
@@ -309,19 +339,20 @@ static struct check_result judge_failures(const struct facts *f, const char *nam
  *| Checks that no third-party node logs a failure, such as a panic, that no fault explains.
  *|
  *| Each [failure in a log](target-file.md#log-lines) must have a cause or match `may_crash`. The failures that
- *| harrow recognizes by default, such as panics and uncaught exceptions, are also excused whenever an exit is
- *| allowed. The check counts all other failures. The count has no upper bound if a pattern was malformed, so the
+ *| harrow recognizes by default, such as panics and uncaught exceptions, are judged as if they had ended the
+ *| process. The check counts all other failures. The count has no upper bound if a pattern was malformed, so the
  *| check cannot be valid then.
  *|
  *| The faults that [excuse an exit](checks.md#nodes-that-exit-by-themselves) also excuse a logged failure. For
  *| example, `panic: the clock is wrong` passes during a clock skew of 1 s, but `WARNING: DATA RACE` does not. */
 struct check_result logs_check(const struct facts *f) {
     struct check_result out = judge_failures(f, "logs", LOG_LINE_KINDS, FAILURE_WRONG_PATTERN);
-    for (size_t i = 0; out.name && i < f->exits.failures_count; i++) {
+    struct map64 failing = out.name ? failing_causes(f) : (struct map64){};
+    for (size_t i = 0; out.name && i < f->exits.failures_count; i++) { /* a lost connection has no headline */
         const struct node_failure *x = &f->exits.failures[i];
-        if (LOG_LINE_KINDS >> x->kind & 1 && failure_excuse(f, x))
-            note_excused(&x->place, x->kind == FAILURE_LINE, &out);
+        if (x->kind == FAILURE_LINE || x->place.headline) note_crash(&failing, &x->place, &out);
     }
+    map64_free(&failing);
     if (out.verdict != VERDICT_INVALID) return out;
     struct buffer text = {0};
     if (!crash_list_has_exit(f)) crash_list_print(f, &text); /* or else `exits` has the list */

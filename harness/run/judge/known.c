@@ -70,12 +70,22 @@ static bool remove_failure(struct exit_facts *x, const struct check_result *c) {
     return true;
 }
 
+static bool remove_client_incident(struct exit_facts *x, const struct check_result *c) {
+    struct client_incidents *all = &x->clients;
+    size_t at = 0;
+    while (at < all->count && all->list[at].time_ns != c->to_ns) at++;
+    if (at == all->count) return false;
+    memmove(&all->list[at], &all->list[at + 1], (--all->count - at) * sizeof *all->list);
+    return true;
+}
+
 static const struct incident_check {
     enum builtin check;
     struct check_result (*judge)(const struct facts *f);
     bool (*remove)(struct exit_facts *x, const struct check_result *c);
 } incident_checks[] = {
     {BUILTIN_EXITS, exits_check, remove_exit},
+    {BUILTIN_CLIENT_PROGRAMS, client_programs_check, remove_client_incident},
     {BUILTIN_LOGS, logs_check, remove_failure},
     {BUILTIN_ASSERTIONS, assertions_check, remove_failure},
 };
@@ -94,6 +104,8 @@ static void look_behind_known(const struct facts *all, const struct incident_che
     struct exit_facts *x = &f.exits;
     if (x->exits_count) x->exits = arena_copy(&memory, x->exits, x->exits_count * sizeof *x->exits);
     if (x->failures_count) x->failures = arena_copy(&memory, x->failures, x->failures_count * sizeof *x->failures);
+    if (x->clients.count)
+        x->clients.list = arena_copy(&memory, x->clients.list, x->clients.count * sizeof *x->clients.list);
 
     struct check_result next = check->judge(&f);
     for (uint64_t entries; (entries = known_entries_of(&f, &next)) && check->remove(x, &next);

@@ -142,27 +142,33 @@ static void judge_first_answer(struct judgement *j) {
     j->floor = range_max(j->floor, (struct range){least_ns, least_ns});
 }
 
-/* A node that exits twice after the faults counts as missing from the end of the faults until its last exit. One
- * exit is not enough, since it may be the last effect of a fault.
+/* A node whose program exits twice after the faults counts as missing from the end of the faults until its last exit.
+ * One exit is not enough, since it may be the last effect of a fault.
  *
  * A node in a crash loop may be ready for a moment. So if a process exits by itself within `settle` of its start,
  * harrow watches the next process until it has run for longer. The following do not count towards a crash loop:
  * allowed exits, exits that match `may_crash`, exits of a new member that has never been ready, and crashes of child
  * processes. */
+static const struct node_exit *end_of_crash_loop(const struct facts *f, uint32_t node, uint32_t *count) {
+    const struct node_exit *last = NULL;
+    uint32_t crashes[PROGRAMS_MAX] = {};
+    for (size_t i = 0; i < f->exits.exits_count; i++) {
+        const struct node_exit *x = &f->exits.exits[i];
+        if (x->node != node || x->time_ns <= f->recovery.healed_ns ||
+            !exit_is_crash(x, service_of_node(&f->application, node), f->exits.may_exit))
+            continue;
+        if (++crashes[x->program] >= 2) last = x;
+    }
+    *count = last ? crashes[last->program] : 0;
+    return last;
+}
+
 static void judge_crash_loops(struct judgement *j) {
     const struct facts *f = j->f;
     EACH_PLACE(node, f->recovery.health.wait.began ? f->recovery.health.members : 0) {
-        const struct node_exit *last = NULL;
-        uint32_t crashes = 0;
-        for (size_t i = 0; i < f->exits.exits_count; i++) {
-            const struct node_exit *x = &f->exits.exits[i];
-            if (x->node != node || x->time_ns <= f->recovery.healed_ns ||
-                !exit_is_crash(x, service_of_node(&f->application, node), f->exits.may_exit))
-                continue;
-            last = x;
-            crashes++;
-        }
-        if (crashes < 2) continue;
+        uint32_t crashes;
+        const struct node_exit *last = end_of_crash_loop(f, node, &crashes);
+        if (!last) continue;
 
         struct range ns = time_between(&f->late, f->recovery.healed_ns, last->time_ns);
         j->floor = range_max(j->floor, ns);
@@ -191,22 +197,20 @@ static void judge_doubtful_jobs(struct judgement *j) {
     add_result(j, unproven, out);
 }
 
-/* Some systems stop working after a failed write, where others exit, and wait for an operator to restart them. Returns
- * such nodes, and those that may depend on them. A working node shows that its group does not. */
-static uint32_t nodes_awaiting_restart(const struct facts *f, const struct health_facts *h) {
-    uint32_t working = 0, idle = 0, failed = 0, dependent = 0;
-    EACH_PLACE(node, h->members) {
-        const struct node_view *n = &h->nodes[node];
-        if (!node_problem(&f->recovery, h, 1u << node).kind)
-            working |= 1u << node;
-        else if (n->third_party && !n->exited && !n->paused)
-            idle |= 1u << node;
+/* Some systems stop working after a failed write, where others exit, and wait for an operator to restart them. Only the
+ * target file can say that this is by design. */
+static void advise_on_failed_writes(const struct facts *f, struct check_result *out) {
+    for (size_t i = 0; i < f->exits.deliveries_count && f->setup.target.has_file; i++) {
+        const struct delivery *d = &f->exits.deliveries[i];
+        if (d->kind != DELIVERY_WRITE_ERROR || !(out->nodes >> d->node & 1)) continue;
+        uint32_t crashes;
+        if (f->recovery.health.nodes[d->node].exited || end_of_crash_loop(f, d->node, &crashes)) continue;
+        detail_append(out,
+                      ". %s has had a failed write; if it then needs a restart by design, write "
+                      "waits_for_restart = true in the target file",
+                      node_name(d->node).text);
+        return;
     }
-    EACH_PLACE(node, idle) {
-        if (was_delivered(f, DELIVERY_WRITE_ERROR, (uint8_t)node, h->nodes[node].started_ns)) failed |= 1u << node;
-        if (!(h->nodes[node].group & working)) dependent |= 1u << node;
-    }
-    return failed ? failed | dependent : 0;
 }
 
 static uint32_t gaining_nodes(const struct recovery_facts *v, const struct health_facts *h, uint32_t *behind) {
@@ -244,10 +248,6 @@ static bool may_lead_shards(const struct facts *f, const struct health_facts *h,
  * - The only problem is that some nodes are behind, and each of them advanced in the last quarter of `settle`. If
  *   the problem is a missing leader, or a bundled leader that has not applied its own log, it is enough that one such
  *   node advanced. A bundled node that advances need not name its leader yet.
- * - A third-party node is running but not working, and it has had a failed disk write since it started. Some systems
- *   wait for a restart in that state. Other running nodes may depend on this node, so the case also covers any group
- *   in which no node works. It does not apply if yet another node is not ready, is silent, or is behind without
- *   advancing.
  * - A follower no longer reports its index.
  * - Several third-party nodes lead in a run without any fault, and the target declares neither services nor its
  *   number of leaders. They may lead different shards. This does not apply if a node is not ready, is paused or is
@@ -266,14 +266,13 @@ static void judge_health(struct judgement *j, const struct health_facts *h) {
         return;
     }
 
-    uint32_t excused = nodes_awaiting_restart(j->f, h), behind, gaining = gaining_nodes(v, h, &behind);
-    struct health_problem other = node_problem(v, h, h->members & ~excused);
-    p = excused && other.kind ? other : without_joining_nodes(v, h, p, gaining);
+    uint32_t behind, gaining = gaining_nodes(v, h, &behind);
+    p = without_joining_nodes(v, h, p, gaining);
     assert(p.kind);
     /* In some protocols, a node must fetch the latest state before it can lead, or before the leader can commit. */
     bool leader_waits = false;
     EACH_PLACE(node, behind) leader_waits |= h->nodes[node].role == ROLE_LEADER && !h->nodes[node].third_party;
-    bool is_explained = leader_waits || !(behind & ~excused & ~gaining);
+    bool is_explained = leader_waits || !(behind & ~gaining);
     bool catches_up = gaining && (p.kind == HEALTH_NO_LEADER || (p.kind == HEALTH_BEHIND && is_explained));
     struct check_result out = blank_result();
     health_describe(v, h, p, &out);
@@ -281,16 +280,14 @@ static void judge_health(struct judgement *j, const struct health_facts *h) {
         add_result(j, unproven, out);
         return;
     }
-    if (!catches_up && (!excused || other.kind)) {
+    if (!catches_up) {
         add_failure(j, h->wait, out);
         return;
     }
 
     append_times(j->f, h->wait, &out);
-    detail_append(
-        &out, catches_up ? ", but the nodes were still catching up; set a longer `settle`"
-                         : ", but a node whose writes failed may be waiting for a restart; kill it after that fault");
-    out.reason = catches_up ? "a node was still catching up" : "a node may need a restart after failed writes";
+    detail_append(&out, ", but the nodes were still catching up; set a longer `settle`");
+    out.reason = "a node was still catching up";
     add_result(j, unproven, out);
 }
 
@@ -674,8 +671,8 @@ static void name_guesses(const struct facts *f, struct check_result *out) {
  *|
  *| A node that stays down or keeps crashing fails this check, even if an injected fault caused the crashes. If a
  *| replica is still behind but advancing when the time runs out, the verdict is unknown, because it may only need
- *| more time. It is also unknown if a third-party node stops working after a failed disk write, because some systems
- *| then wait for a restart.
+ *| more time. A node that stays stuck after a failed write fails the check. If it needs a restart by design, declare
+ *| `waits_for_restart`.
  *|
  *| Once a run has a violation, there is no point in a long wait. When a wait for a third-party system has lasted
  *| 3 s, harrow runs `exits`, `logs`, `assertions` and the rules of the replicated log. In simulated time, it also
@@ -693,6 +690,7 @@ struct check_result recovers_check(const struct facts *f) {
     struct check_result out = judge_waits(&judged);
     EACH_SERVICE(s, &f->application)
         if (s->nodes & unhealthy) detail_append(&out, "; %s has not recovered either", s->name);
+    if (out.verdict == VERDICT_INVALID) advise_on_failed_writes(f, &out);
     name_guesses(f, &out);
     return out;
 }
@@ -713,6 +711,16 @@ bool recovery_has_dead_node(const struct facts *f) {
     struct recovery_facts v = f->recovery;
     leave_out_later_services(&v);
     return dead_nodes(&v.health) || dead_nodes(&v.replicas);
+}
+
+uint32_t recovery_failed_nodes(const struct facts *f) {
+    const struct recovery_facts *v = &f->recovery;
+    uint32_t failed = dead_nodes(&v->health) | dead_nodes(&v->replicas), crashes;
+    EACH_PLACE(node, v->health.wait.began ? v->health.members : 0) {
+        const struct node_exit *last = end_of_crash_loop(f, node, &crashes);
+        if (last && last->time_ns - v->healed_ns > v->limit_ns) failed |= 1u << node;
+    }
+    return failed;
 }
 
 bool recovery_has_diverged(const struct facts *f) {

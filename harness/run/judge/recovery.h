@@ -51,6 +51,7 @@ uint64_t recovery_waited_before_ns(const struct facts *f, uint64_t time_ns);
 uint64_t recovery_end_ns(const struct recovery_facts *v, uint32_t nodes);
 bool recovery_has_failed(const struct facts *f); /* harrow gave up waiting for something that the system owed */
 bool recovery_has_dead_node(const struct facts *f);
+uint32_t recovery_failed_nodes(const struct facts *f);         /* the mask of those that stay down, or keep exiting */
 bool recovery_has_diverged(const struct facts *f);             /* two replicas have different states */
 const char *recovery_target_file_error(const struct facts *f); /* of a probe that was never served, or NULL */
 

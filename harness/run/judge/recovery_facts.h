@@ -28,13 +28,13 @@ struct node_view { /* a node at the end of a wait */
     uint64_t applied_index;
     uint64_t last_index, state_hash; /* count only for a bundled node */
     uint64_t gained_ns;  /* when it last came closer than before to the index that it owes, in this wait; or 0 */
-    const char *trouble; /* as in struct node_status */
+    const char *trouble; /* what keeps it from being up, if harrow knows */
 
     /* These are recorded only if harrow gave up. */
-    bool exited;                    /* its process has ended, and has not been started again */
-    uint64_t started_ns, exited_ns; /* the latest start and end of its process */
-    uint32_t exits;                 /* how often its process has ended since healed_ns */
-    const char *message;            /* harrow's last message about it */
+    bool exited;         /* its process has ended, and has not been started again */
+    uint64_t exited_ns;  /* the latest end of its process */
+    uint32_t exits;      /* how often its process has ended since healed_ns */
+    const char *message; /* harrow's last message about it */
 };
 
 struct health_facts {

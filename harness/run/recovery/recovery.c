@@ -3,6 +3,7 @@
 
 #include <sys/param.h>
 
+#include "harness/run/judge/hangs.h"
 #include "harness/run/judge/recovery.h"
 
 #define LONG_WAIT_NS (3 * NS_PER_S) /* most waits are shorter, so most runs are checked only once */
@@ -205,6 +206,16 @@ static void finish_last_calls(struct runner *r) {
     if (!r->recovery->gave_up) make_up_for_unserved(r);
 }
 
+/* A client program may have crashed after its last request, or may still owe an answer. That is a hang only if it lasts
+ * long enough after the faults (judge/hangs.c), so harrow waits and sees. In real time, `settle` limits the wait. */
+static void finish_clients(struct runner *r) {
+    if (!r->target->has_client_program || r->recovery->gave_up) return;
+    uint64_t wait_ns = hang_wait_ns(r->history->faults_count ? now_ns(r) : 0, r->scenario->world.op_timeout_ns);
+    uint64_t until_ns = now_ns(r) + (r->world->real_time ? MIN(wait_ns, r->scenario->settle_ns) : wait_ns);
+    while (!runner_stopped(r) && !r->world->ops->finish_clients(r->world) && now_ns(r) < until_ns)
+        loop_run(r, NULL, now_ns(r) + OPEN_READS_POLL_NS, false);
+}
+
 /* After the faults, harrow goes through the following waits in order. They share one `settle`: harrow gives up when
  * the sum of their lower bounds reaches it, but gives each wait at least a second. It ignores destroyed nodes. A
  * "group" is a set of replicas of the same data, as the target's shape says. After step 1, harrow also waits for the
@@ -248,6 +259,7 @@ void recovery_run(struct runner *r) {
     probes_run(r, PROBE_REST);
     if (!runner_stopped(r)) crash_loops_watch(r);
     if (!runner_stopped(r)) replicas_await(r);
+    finish_clients(r);
     /* These steps count in the length of the run if the system made harrow wait. */
     uint64_t end_ns = recovery_end_ns(&r->recovery->facts, r->scenario->world.nodes);
     if (end_ns > r->seen.final.time_ns) r->seen.final.time_ns = end_ns;

@@ -12,7 +12,6 @@
 /* Every operation and every question of the observer times out eventually, so a longer wait means that the world is
  * broken. */
 #define DRAIN_MAX_NS (120 * NS_PER_S)
-#define PROBATION_NS (5 * NS_PER_S) /* of a service that has been restarted */
 
 struct backlog {
     bool known;
@@ -122,6 +121,17 @@ static bool look_at_nodes(const struct runner *r, const struct recovery_facts *v
     return false;
 }
 
+/* A node does not work without one of its programs, even if another one runs. So it counts as having exited. */
+static void add_exits_of_programs(const struct runner *r, uint32_t node, struct node_view *n) {
+    uint32_t stopped = status_of(r, node).stopped_programs, exits = 0;
+    for (const struct node_exit *x = r->seen.exits; x && x < r->seen.exits + r->seen.exits_count; x++) {
+        if (x->node != node || x->of_child || !(stopped >> x->program & 1)) continue;
+        n->exited = true;
+        n->exited_ns = x->time_ns;
+        n->exits = exits += x->time_ns > r->recovery->facts.healed_ns;
+    }
+}
+
 /* Adds what the history says about the processes. Only a wait that has failed needs that. */
 static void add_process_events(struct runner *r, struct health_facts *h) {
     for (size_t i = 0; i < r->history->samples_count; i++) {
@@ -132,7 +142,14 @@ static void add_process_events(struct runner *r, struct health_facts *h) {
         if (s->kind != SAMPLE_NODE_UP && s->kind != SAMPLE_NODE_DOWN) continue;
         n->exited = s->kind == SAMPLE_NODE_DOWN;
         n->exits += n->exited && s->time_ns > r->recovery->facts.healed_ns;
-        *(n->exited ? &n->exited_ns : &n->started_ns) = s->time_ns;
+        if (n->exited) n->exited_ns = s->time_ns;
+    }
+
+    EACH_PLACE(node, r->target->file ? h->members : 0) {
+        struct node_view *n = &h->nodes[node];
+        if (!n->exited) add_exits_of_programs(r, node, n);
+        if (!n->exited && !n->up && !n->trouble)
+            n->trouble = recovery_keep_text(r, r->world->ops->poll_error(r->world, (uint8_t)node).text);
     }
 }
 
@@ -200,14 +217,6 @@ void stale_replicas_await(struct runner *r) {
         r->recovery->for_indices = now.replicas.wait;
 }
 
-static uint64_t last_start_ns(const struct history *h, uint8_t node, uint64_t before_ns) {
-    for (size_t i = h->samples_count; i-- > 0;) {
-        const struct sample *s = &h->samples[i];
-        if (s->kind == SAMPLE_NODE_UP && s->node == node && s->time_ns < before_ns) return s->time_ns;
-    }
-    return 0;
-}
-
 /* Returns when each process that follows a short-lived one will have outlived it, or 0 if one node has shown already
  * that it does not recover. */
 static uint64_t probation_end_ns(const struct runner *r) {
@@ -215,20 +224,20 @@ static uint64_t probation_end_ns(const struct runner *r) {
     uint64_t end_ns = 0;
     EACH_PLACE(node, live_members(r)) {
         const struct service *s = service_of_node(&r->target->services, node);
-        const struct node_exit *last = NULL;
-        uint32_t since_faults = 0;
-        for (size_t i = 0; i < r->seen.exits_count; i++) {
-            const struct node_exit *x = &r->seen.exits[i];
+        const struct node_exit *last[PROGRAMS_MAX] = {};
+        uint32_t since_faults[PROGRAMS_MAX] = {};
+        for (const struct node_exit *x = r->seen.exits; x && x < r->seen.exits + r->seen.exits_count; x++) {
             if (x->node != node || !exit_is_crash(x, s, r->target->may_exit)) continue;
-            last = x;
-            since_faults += x->time_ns > v->healed_ns;
+            last[x->program] = x;
+            since_faults[x->program] += x->time_ns > v->healed_ns;
+            if (since_faults[x->program] >= 2 && x->time_ns > v->healed_ns + v->limit_ns) return 0;
         }
-        if (!last) continue;
-        if (since_faults >= 2 && last->time_ns > v->healed_ns + v->limit_ns) return 0;
 
-        uint64_t life_ns = last->time_ns - last_start_ns(r->history, last->node, last->time_ns);
-        uint64_t start_ns = MAX(last->time_ns + RESTART_WITHIN_NS, last_start_ns(r->history, last->node, UINT64_MAX));
-        if (life_ns <= v->limit_ns) end_ns = MAX(end_ns, start_ns + life_ns + PROMPT_NS);
+        for (size_t i = 0; i < PROGRAMS_MAX; i++) {
+            if (!last[i] || last[i]->life_ns > v->limit_ns) continue;
+            uint64_t start_ns = MAX(last[i]->time_ns + RESTART_WITHIN_NS, status_of(r, node).started_ns);
+            end_ns = MAX(end_ns, start_ns + last[i]->life_ns + PROMPT_NS);
+        }
     }
     return end_ns;
 }
@@ -237,7 +246,7 @@ static uint64_t probation_end_ns(const struct runner *r) {
 static uint64_t restarts_proven_ns(const struct runner *r) {
     uint64_t start_ns = 0;
     EACH_PLACE(node, r->target->services.count ? live_members(r) : 0)
-        start_ns = MAX(start_ns, last_start_ns(r->history, (uint8_t)node, UINT64_MAX));
+        start_ns = MAX(start_ns, status_of(r, node).started_ns);
     return start_ns ? start_ns + PROBATION_NS : 0;
 }
 

@@ -46,7 +46,7 @@ local function outage_by(fault) return code("cluster:during(%s, %s)", fault, out
 --| - `slow_syncs`: syncs are slow when all nodes lose power, and the leader comes back last.
 --| - `snapshot`: a follower misses many writes and deletes, and restarts again and again while it catches up.
 --| - `kill_followers`: the followers die, and the leader must acknowledge no write. Then they return without it.
---| - `full_disks`: the disks fill up, and the nodes restart.
+--| - `full_disks`: the disks fill up, and the nodes may restart. They must work again once there is room.
 --| - `failing_disks`: writes or syncs fail, and the nodes lose power.
 --| - `succession`: one leader after another is cut off, and returns just after the next has been elected.
 --| - `join`: a node restarts again and again while it joins. Then the leader leaves the cluster.
@@ -136,7 +136,9 @@ return {
         cluster:during(process.kill("all"), 0.01)
         sleep(%s)
         cluster:stop(full)
-        sleep(%s)]], disk "disk.full", either(1, 300), T(3), T(2), T(2)) } },
+        sleep(%s)]], disk "disk.full", either(1, 300), T(3), T(2), T(2)),
+    code([[cluster:during(%s("all", { bytes = %s }), %s)
+        sleep(%s)]], disk "disk.full", either(1, 300), T(3), T(4)) } },
 
   -- A power loss follows the errors at once for a node that ignores them, or that tries again. Another comes later, for
   -- a node that exits, and then trusts what it can read.

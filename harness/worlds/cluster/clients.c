@@ -183,6 +183,20 @@ bool cluster_clients_start(struct cluster *cluster) {
     return done;
 }
 
+bool cluster_clients_look(struct cluster *cluster) {
+    struct third_party_call call = {.f = "", .key = "", .timeout_ns = NS_PER_S, .looks_at_program = true};
+    bool done = true;
+    for (struct cluster_client *c = cluster->clients; c < cluster->clients + cluster->config.clients; c++) {
+        if (!cluster->clients_looked_at && c->deadline_ns && !c->busy && !c->starting) {
+            c->preconnecting = true;
+            cluster->driver->call(cluster, c->slot, c->token, &call);
+        }
+        done &= !c->preconnecting;
+    }
+    cluster->clients_looked_at = true;
+    return done;
+}
+
 static void trace_completion(const struct world *w, const struct completion *done) {
     const struct history *h = w->caller.history;
     struct buffer line = {0};
@@ -315,6 +329,7 @@ static void call_target(struct cluster_client *c) {
     struct third_party_call call = call_of(h, &c->op, &arena);
     if (secrets_exist()) note_sent_secret(&cluster->world, &call);
     call.node = c->asked;
+    call.op = c->op.op < h->count ? c->op.op + 1 : 0;
     call.timeout_ns = c->deadline_ns > now ? c->deadline_ns - now : 0;
     if (cluster->config.traceparent && c->op.op < h->count) {
         struct trace_id trace = trace_id_of(h, cluster->config.seed, c->op.op);

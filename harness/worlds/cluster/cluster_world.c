@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -158,6 +159,7 @@ static uint32_t fault_begin(struct world *w, const struct fault_spec *spec, stru
 static struct fault_evidence fault_end(struct world *w, uint32_t fault) {
     struct fault_evidence evidence = faults_end(&cluster_of(w)->faults, fault);
     twins_update_routes(cluster_of(w));
+    restarts_on_fault_end(cluster_of(w));
     return evidence;
 }
 
@@ -187,6 +189,9 @@ static struct node_status node_status(const struct world *w, uint8_t node) {
     status.completed = c->node[node].completed;
     status.up = (status.up && !node_is_draining(c, node)) || status.completed;
     EACH_PLACE(i, c->node[node].runs) status.stopping |= c->node[node].program[i].kill_due_ns != 0;
+    status.stopped_programs = c->node[node].programs & ~c->node[node].runs;
+    EACH_PLACE(i, c->node[node].programs)
+        status.started_ns = MAX(status.started_ns, run_time_ns(c, c->node[node].program[i].started_ns));
     status.backs_off = pod_backs_off(c, node);
     status.seen.has_answered &= !c->node[node].completed;
     status.paused = faults_on_node(&c->faults, node).paused;
@@ -196,8 +201,13 @@ static struct node_status node_status(const struct world *w, uint8_t node) {
     return status;
 }
 
-static struct error role_error(const struct world *w, uint8_t node) {
-    return node_status(w, node).up ? cluster_of(w)->driver->report(cluster_of(w), node).error : (struct error){""};
+static struct error poll_error(const struct world *w, uint8_t node) {
+    const struct cluster *c = cluster_of(w);
+    return c->node[node].runs ? c->driver->report(c, node).error : (struct error){""};
+}
+
+static bool finish_clients(struct world *w) {
+    return cluster_of(w)->driver->finish_clients(cluster_of(w));
 }
 
 static uint32_t callees_of(const struct world *w, uint8_t node) {
@@ -301,7 +311,8 @@ static const struct world_ops cluster_ops = {
     .leader = current_leader,
     .transfer = transfer_leadership,
     .node_status = node_status,
-    .role_error = role_error,
+    .poll_error = poll_error,
+    .finish_clients = finish_clients,
     .callees = callees_of,
     .counters = read_counters,
     .violation = first_violation,

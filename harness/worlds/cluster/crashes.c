@@ -10,10 +10,10 @@
 
 #include "history/logs.h"
 #include "targets/runtime/observation/crash_names.h"
+#include "targets/runtime/target_file.h"
 
 #define REPORT_BYTES (32u << 10)      /* from the first line of a report to the end of its first stack */
 #define LAST_WORDS_BYTES (256u << 10) /* a program may print a long dump after its reason */
-#define SHUTDOWN_NS (5 * NS_PER_S)    /* an earlier failure is not the reason of an exit */
 
 static struct crash_names *names_of(struct cluster *c, uint8_t node) {
     node = node_of_pod(c, node);
@@ -32,8 +32,9 @@ static const char *keep(const struct cluster *c, const char *text) {
     return *text ? history_text(h, history_intern(h, text)) : NULL;
 }
 
-static struct failure_place place_of(const struct cluster *c, struct crash_name name) {
-    return (struct failure_place){keep(c, name.cause), keep(c, name.headline), keep(c, name.stack), name.is_expected};
+struct failure_place crashes_keep_name(const struct cluster *c, struct crash_name name) {
+    return (struct failure_place){keep(c, name.cause), keep(c, name.headline), keep(c, name.stack), name.is_expected,
+                                  name.is_network_error};
 }
 
 static bool is_log_line(const struct node_failure *f) {
@@ -54,7 +55,7 @@ void crashes_name_failures(struct cluster *c, uint64_t before_ns) {
     for (struct node_failure *f = a->failures; f && f < a->failures + a->failures_count; f++) {
         if (!is_log_line(f) || f->place.cause || f->time_ns >= before_ns) continue;
         struct crash_name name = crash_name_failure(names_of(c, f->node), read_report(c, f, report));
-        f->place = place_of(c, name);
+        f->place = crashes_keep_name(c, name);
         if (name.is_runtime_error && f->subject == SUBJECT_OTHER) f->subject = SUBJECT_RUNTIME;
     }
 }
@@ -67,7 +68,7 @@ static const struct node_failure *find_reason(const struct cluster *c, uint8_t n
     for (const struct node_failure *f = a->failures; f && f < a->failures + a->failures_count; f++) {
         if (!is_log_line(f) || f->node != node || f->program != program || f->log_offset < from) continue;
         if (f->time_ns + SHUTDOWN_NS < world_now_ns(&c->world) || f->place.is_expected) continue;
-        if (!reason || f->time_ns > reason->time_ns + REPORT_NS) reason = f;
+        if (!reason || f->time_ns > reason->time_ns + LOG_REPORT_NS) reason = f;
     }
     return reason;
 }
@@ -109,7 +110,7 @@ struct failure_place crashes_place(struct cluster *c, struct crash_names *names,
 
     struct crash_name name = crash_name_exit(names, &evidence);
     if (is_runtime_error) *is_runtime_error = name.is_runtime_error;
-    return place_of(c, name);
+    return crashes_keep_name(c, name);
 }
 
 void crashes_name_exit(struct cluster *c, uint8_t program, const struct process_crash *crash, struct node_exit *x) {

@@ -531,7 +531,7 @@ void inside_read(struct cluster *c) {
     }
     for (size_t i = 0; c->inside && i < c->inside->files.count; i++) read_new_lines(c, &c->inside->files.list[i]);
     uint64_t now_ns = world_now_ns(&c->world);
-    if (now_ns > REPORT_NS) crashes_name_failures(c, now_ns - REPORT_NS);
+    if (now_ns > LOG_REPORT_NS) crashes_name_failures(c, now_ns - LOG_REPORT_NS);
 }
 
 /* Only simulated time can stand still between a line and a fault. */

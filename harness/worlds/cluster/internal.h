@@ -67,7 +67,9 @@ struct driver { /* how the cluster talks to the nodes of a target */
     void (*on_log_line)(struct cluster *c, uint8_t node, struct bytes line, enum line_loss loss, uint64_t time_ns);
     uint64_t start_ns_max; /* the longest wait for a new node to answer requests */
     void (*digest)(struct cluster *c, uint8_t node, struct node_digest *out); /* may be NULL */
-    bool (*start_clients)(struct cluster *c); /* called until it returns true, while all nodes are up; may be NULL */
+    /* Called while all nodes are up, until it returns 1, or -1 with e set. May be NULL. */
+    int (*start_clients)(struct cluster *c, struct error *e);
+    bool (*finish_clients)(struct cluster *c); /* implements that of world_ops; may be NULL */
     /* May be NULL. If the target can change its members, `open` sets world.membership to &cluster_membership_ops. */
     const struct driver_members *members;
     /* A driver that carries the nodes' messages itself has these; see host_user.on_step and fault_ops.link. */
@@ -188,7 +190,7 @@ struct cluster {
     struct client_pools pools;
     struct world_op served_read; /* the latest one, if has_served_read */
     bool has_served_read;
-    bool clients_started;
+    bool clients_started, clients_looked_at;
     bool has_started;   /* supervisor_start_all has returned; test commands may still delay time 0 */
     bool is_recovering; /* the faults have ended */
     struct faults faults;
@@ -212,6 +214,10 @@ void cluster_set_timer(struct cluster *c, uint64_t host_ns, enum cluster_timer k
 
 static inline uint64_t host_now_ns(const struct cluster *c) {
     return c->host->ops->now_ns(c->host);
+}
+
+static inline uint64_t run_time_ns(const struct cluster *c, uint64_t host_ns) {
+    return c->start_ns && host_ns > c->start_ns ? host_ns - c->start_ns : 0;
 }
 
 static inline uint32_t founders_count(const struct cluster *c) {
@@ -276,6 +282,7 @@ void restart_later(struct cluster *c, uint8_t node, uint8_t program); /* after a
 void restart_after_exit(struct cluster *c, uint8_t program, const struct node_exit *x);
 void restarts_back_off(struct cluster *c, uint8_t node, uint8_t program); /* for a container that a fault has ended */
 void restarts_on_recovery(struct cluster *c);                             /* ends the long delays */
+void restarts_on_fault_end(struct cluster *c);                            /* restarts the nodes that wait for that */
 bool job_has_failed(const struct cluster *c, uint8_t node);
 bool is_in_crash_loop(const struct cluster *c, uint8_t node); /* it is down after several exits before time 0 */
 
@@ -307,6 +314,8 @@ struct fault_evidence twin_evidence(const struct cluster *c, uint8_t node, bool 
 void cluster_clients_open(struct cluster *c);
 /* The first call starts the client programs. Returns whether each of them is ready or has failed to start. */
 bool cluster_clients_start(struct cluster *c);
+/* The first call asks whether the client programs still run. Returns whether harrow knows that of each. */
+bool cluster_clients_look(struct cluster *c);
 uint8_t cluster_clients_submit(struct cluster *c, uint32_t slot, const struct world_op *op);
 void cluster_clients_on_timer(struct cluster *c, uint32_t slot);
 third_party_on_done cluster_clients_on_done; /* takes the cluster as its context */
@@ -348,20 +357,24 @@ void inside_poll(struct cluster *c); /* handles TIMER_LOGS, and each step of sim
 struct error inside_first_error(const struct cluster *c);
 
 /* crashes.c */
-#define REPORT_NS (NS_PER_S / 2) /* a program has printed the rest of a report this long after its first line */
+#define SHUTDOWN_NS (5 * NS_PER_S)                                 /* an earlier failure is not the reason of an exit */
 void crashes_name_failures(struct cluster *c, uint64_t before_ns); /* sets the places of the earlier logged failures */
 /* Sets the place of a third-party program's exit. `crash` is NULL unless the host has reported one. */
 void crashes_name_exit(struct cluster *c, uint8_t program, const struct process_crash *crash, struct node_exit *x);
 /* Returns the headline of the latest report of an exception or a panic in a command's output, or "". */
 const char *crashes_headline(struct cluster *c, struct bytes output);
 struct crash_names;
+struct crash_name;
 struct exit_evidence;
+struct failure_place crashes_keep_name(const struct cluster *c, struct crash_name name); /* in the history */
 /* Adds the signal and the stack to the evidence, and names the exit. The last two arguments may be NULL. */
 struct failure_place crashes_place(struct cluster *c, struct crash_names *names, struct exit_evidence evidence,
                                    int signal, const struct process_crash *crash, bool *is_runtime_error);
 void crashes_close(struct cluster *c);
 
-bool log_line_is_error(const char *line); /* log_levels.c */
+/* log_levels.c */
+bool log_line_is_error(const char *line);
+bool log_line_is_fatal(const char *line);
 
 /* log_times.c */
 int log_times_open(struct cluster *c, struct error *e);

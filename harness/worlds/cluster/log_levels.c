@@ -1,12 +1,11 @@
-/* Guesses whether a line of a third-party log reports an error, from the levels of the common formats. No verdict
- * depends on it. */
+/* Guesses whether a line of a third-party log reports an error or a fatal one, from the common formats. */
 #include "harness/worlds/cluster/internal.h"
 
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
-enum log_level { LEVEL_NONE, LEVEL_BELOW_ERROR, LEVEL_ERROR };
+enum log_level { LEVEL_NONE, LEVEL_BELOW_ERROR, LEVEL_ERROR, LEVEL_FATAL };
 
 /* Each word of the list has a space on both sides. */
 static bool is_among(const char *list, const char *word, size_t size) {
@@ -34,7 +33,8 @@ static enum log_level level_of(const char *line, const char *message) {
         }
 
         if (follows_key || (word <= message && is_set_off(line, word, size))) {
-            if (is_among(" e f c err error fatal crit critical severe panic emerg ", word, size)) return LEVEL_ERROR;
+            if (is_among(" f c fatal crit critical panic emerg ", word, size)) return LEVEL_FATAL;
+            if (is_among(" e err error severe ", word, size)) return LEVEL_ERROR;
             if (is_among(" d i w trace debug info note notice log warn warning ", word, size)) return LEVEL_BELOW_ERROR;
         }
         follows_key = is_among(" level lvl severity s ", word, size) && (word[size] == '=' || word[size] == '"');
@@ -53,5 +53,9 @@ bool log_line_is_error(const char *line) {
     }
 
     enum log_level level = level_of(line, first);
-    return level == LEVEL_NONE ? *first && !isblank((uint8_t)*line) : level == LEVEL_ERROR;
+    return level == LEVEL_NONE ? *first && !isblank((uint8_t)*line) : level >= LEVEL_ERROR;
+}
+
+bool log_line_is_fatal(const char *line) {
+    return level_of(line, line + strlen(line)) == LEVEL_FATAL || strcasestr(line, "fatal");
 }

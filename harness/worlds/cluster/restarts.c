@@ -74,6 +74,28 @@ void restarts_on_recovery(struct cluster *c) {
         }
 }
 
+static bool has_failed_write(const struct cluster *c, uint8_t node, uint64_t since_ns) {
+    const struct disk_effects *all = &c->world.activity.disks;
+    for (size_t i = all->count; i-- > 0 && all->list[i].time_ns > since_ns;)
+        if (all->list[i].node == node && all->list[i].kinds >> DELIVERY_WRITE_ERROR & 1) return true;
+    return false;
+}
+
+/* harrow does what an operator would: it restarts the node once its disk works again. */
+void restarts_on_fault_end(struct cluster *c) {
+    for (uint8_t node = 0; node < c->config.nodes; node++) {
+        if (!node_service(c, node)->waits_for_restart || !node_still_runs(c, node)) continue;
+        struct disk_condition disk = faults_on_node(&c->faults, node).disk;
+        if (disk.write_error_ppm || disk.sync_error_ppm || disk.capacity_bytes) continue;
+        if (!has_failed_write(c, node, c->world.ops->node_status(&c->world, node).started_ns)) continue;
+
+        log_node_event(c, node, "has had a failed write, so harrow restarts it, as waits_for_restart asks");
+        inside_read(c);
+        nodes_kill(c, 1u << node, ALL_PROGRAMS);
+        node_restart(c, node);
+    }
+}
+
 /* Whether the node may be waiting for a service that still starts. One without a health check may always do so. */
 static bool may_await_others(struct cluster *c, uint8_t node) {
     uint32_t dependents = service_of_node(&c->target->services, node)->nodes;

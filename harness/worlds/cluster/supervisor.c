@@ -128,6 +128,12 @@ static bool node_is_leaving(const struct cluster *c, uint8_t node) {
     return node_is_removed(c, node) || (asked_ns && host_now_ns(c) - asked_ns < LEAVING_NS);
 }
 
+static bool is_unproven(const struct cluster *c, uint8_t node, uint8_t program) {
+    const struct third_party_service *s = third_party_service_of(c->target->file, node_of_pod(c, node));
+    return s && !s->has_ready && host_now_ns(c) - c->node[node].program[program].started_ns < PROBATION_NS &&
+           c->world.ops->callees(&c->world, node_of_pod(c, node));
+}
+
 struct node_phase node_phase(const struct cluster *c, uint8_t node, uint8_t program) {
     const struct node *n = &c->node[node];
     bool has_served = c->driver->report(c, node).has_served;
@@ -135,6 +141,7 @@ struct node_phase node_phase(const struct cluster *c, uint8_t node, uint8_t prog
                                .stopping = n->program[program].kill_due_ns != 0,
                                .joining = n->id.incarnation && !has_served && !n->has_served && !n->preparing,
                                .leaving = node_is_leaving(c, node),
+                               .unproven = is_unproven(c, node, program),
                                .unhealthy = n->pod.container[program].run.is_unhealthy};
 }
 
@@ -295,7 +302,8 @@ static bool is_crash(int status) {
 
 static struct node_exit observe_exit(struct cluster *c, uint8_t node, uint8_t program, int status,
                                      const struct process_crash *crash) {
-    struct node_exit x = {.node = node, .phase = node_phase(c, node, program)};
+    struct node_exit x = {.node = node, .phase = node_phase(c, node, program), .program = program};
+    x.life_ns = host_now_ns(c) - c->node[node].program[program].started_ns;
     x.signal = WIFSIGNALED(status) ? (uint8_t)WTERMSIG(status) : 0;
     x.status = WIFEXITED(status) ? (uint8_t)WEXITSTATUS(status) : 0;
     x.failed_assertion = c->target->transparent && x.status == NODE_ASSERTION;
@@ -305,6 +313,7 @@ static struct node_exit observe_exit(struct cluster *c, uint8_t node, uint8_t pr
     if (WIFSIGNALED(status) && (WTERMSIG(status) != SIGABRT || !*x.last_line))
         snprintf(x.last_line, sizeof x.last_line, "%s", strsignal(WTERMSIG(status)));
     if (!*x.last_line) strcpy(x.last_line, "no message");
+    x.says_fatal = x.status && !x.phase.unhealthy && log_line_is_fatal(x.last_line);
     x.subject = (uint8_t)subject_of_exit(&x);
     if (crash && crash->signal == SIGSEGV) x.subject = SUBJECT_MEMORY; /* however its handler ended the process */
     if (crash && crash->signal == SIGFPE && x.subject != SUBJECT_MEMORY) x.subject = SUBJECT_RUNTIME;
@@ -603,7 +612,8 @@ int supervisor_start_all(struct cluster *c, struct error *e) {
         if (all_up && c->config.early_faults) return 0; /* each client starts with its first operation */
         /* In simulated time, the kernel's watchdog handles an interrupt while the clients start. */
         bool gives_up = c->host->real_time && world_is_interrupted(&c->world);
-        if (all_up && (!c->driver->start_clients || gives_up || c->driver->start_clients(c))) return 0;
+        int clients = !all_up ? 0 : !c->driver->start_clients || gives_up ? 1 : c->driver->start_clients(c, e);
+        if (clients) return clients < 0 ? -1 : 0;
         c->host->ops->run(c->host, host_now_ns(c) + START_POLL_NS, &c->world.stopping);
         inside_read(c);
     }

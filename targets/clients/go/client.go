@@ -67,7 +67,7 @@ func Decode(value, into any) error {
 }
 
 // Serve calls the handler for each request in a goroutine, and returns nil when the run is over.
-// A panic in a handler is an unknown outcome.
+// A panic in a handler is an unknown outcome. A runtime error, such as a nil pointer, also fails the run.
 func Serve(handlers map[string]Handler) error {
 	channel, err := net.FileConn(os.Stdin) // this socket carries both the requests and the answers
 	if err != nil {
@@ -105,8 +105,9 @@ type call struct {
 type answer struct {
 	ID int64 `json:"id"`
 	Outcome
-	Exception   bool `json:"exception,omitempty"`
-	Unsupported bool `json:"unsupported,omitempty"`
+	Exception   bool   `json:"exception,omitempty"`
+	Stack       string `json:"stack,omitempty"`
+	Unsupported bool   `json:"unsupported,omitempty"`
 }
 
 func (c call) perform(handler Handler) (line []byte) {
@@ -116,8 +117,9 @@ func (c call) perform(handler Handler) (line []byte) {
 	defer func() {
 		if line == nil {
 			reason := fmt.Sprint("panic: ", recover())
-			fmt.Fprintf(os.Stderr, "%s\n%s", reason, debug.Stack())
-			line = answer{ID: c.ID, Outcome: Unknown(reason), Exception: true}.encode()
+			stack := fmt.Sprintf("%s\n%s", reason, debug.Stack())
+			fmt.Fprint(os.Stderr, stack)
+			line = answer{ID: c.ID, Outcome: Unknown(reason), Exception: true, Stack: stack}.encode()
 		}
 	}()
 

@@ -130,7 +130,8 @@ export declare function retry(reason: unknown, node?: number | string): Outcome;
 export declare function unknown(reason: unknown, node?: number | string): Outcome;
 /**
  * Calls the function for each request, without waiting for earlier ones. Ends the program when the run is over.
- * An exception that a function does not handle is an unknown outcome.
+ * An exception that a function does not handle is an unknown outcome. A failed assertion or a runtime error, such as
+ * a TypeError, also fails the run.
  * @param {Record<string, Handler>} handlers
  * @returns {Promise<void>}
  */

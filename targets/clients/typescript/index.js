@@ -8,6 +8,7 @@
 import { fstatSync } from "node:fs";
 import { Socket } from "node:net";
 import process from "node:process";
+import { inspect } from "node:util";
 import { parse, stringify } from "./json.js";
 
 export { Decimal, parse, stringify } from "./json.js";
@@ -99,7 +100,8 @@ export function unknown(reason, node) {
 
 /**
  * Calls the function for each request, without waiting for earlier ones. Ends the program when the run is over.
- * An exception that a function does not handle is an unknown outcome.
+ * An exception that a function does not handle is an unknown outcome. A failed assertion or a runtime error, such as
+ * a TypeError, also fails the run.
  * @param {Record<string, Handler>} handlers
  * @returns {Promise<void>}
  */
@@ -150,8 +152,9 @@ async function answer(handlers, { id, ...request }) {
     }
     return stringify({ id, ...outcome });
   } catch (error) {
-    console.error(error);
-    return stringify({ id, ...unknown(error), exception: true });
+    const stack = inspect(error).toWellFormed();
+    console.error(stack);
+    return stringify({ id, ...unknown(error), exception: true, stack });
   }
 }
 

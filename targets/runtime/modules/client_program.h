@@ -4,15 +4,26 @@
 #include "targets/runtime/client_events.h"
 #include "targets/runtime/internal.h"
 
+struct client_output {  /* the search for failures in what one program prints */
+    struct buffer line; /* the beginning of one whose end is missing */
+    size_t report;      /* the number of the latest CLIENT_REPORT, from 1; or 0 */
+};
+
 /* client_events.c. Any thread may call these. */
 void client_event_add(struct third_party_pool *p, struct client_event event); /* takes over its buffers */
-void last_words_add(struct buffer *words, struct bytes text);                 /* keeps only the end of a long text */
+struct client_request client_request_of(const struct state *s);               /* for its current call */
+void client_exception_add(struct third_party_pool *p, struct client_request request, struct bytes answer);
+void client_output_add(struct third_party_pool *p, struct client_output *out, uint32_t client, struct bytes text);
+void last_words_add(struct buffer *words, struct bytes text); /* keeps only the end of a long text */
 void client_log_append(const struct third_party_cluster *c, const char *name, struct bytes text);
+int client_report_missing(lua_State *L); /* takes why the program cannot be executed */
+int client_report_ready(lua_State *L);
 int client_report_overdue(lua_State *L);   /* takes the seconds for which the operation has waited */
-int client_report_exception(lua_State *L); /* takes its text */
+int client_report_exception(lua_State *L); /* takes the line of the answer */
 
-/* process_module.c. Takes a ChildProcess that has exited, its status, was_ready and after_unknown. */
-int client_report_exit(lua_State *L);
+/* process_module.c. Both take the ChildProcess of a client program. */
+int client_follow_output(lua_State *L);
+int client_report_exit(lua_State *L); /* also takes its status, was_ready and after_unknown */
 
 /* shared_program.c */
 int shared_program_open(struct third_party_pool *p);   /* returns -1 and sets errno on failure */

@@ -2,21 +2,23 @@
 -- program, as docs/reference/target-file.md describes. Each client has its own Lua state, and so its own program,
 -- unless all share the one of shared_program.c. Also replaces the string "client" in other fields with functions.
 -- Returns the function that starts the program, which harrow calls before the workload and after each operation that
--- failed.
+-- failed. At the end of the run, that function only looks at the program.
 local file, seconds_left, mistake, with_inherited, runtime = ...
 
 local START_SECONDS = 30 -- a program that is not ready after this time is started again
 local REJECTIONS_MAX = 3 -- the first wrong line makes the run unknown, and more starts would only take time
 local MARGIN = 0.9       -- a wait with a reason of its own ends early, or harrow would only record "timeout"
+local LOOK_SECONDS = 0.05 -- for an exit after the last answer
 local FLUSH = "does it end each line with a newline, and flush its standard output?"
 local outcomes = { ok = ok, fail = fail, info = info, retry = retry }
 local answer_fields = {
-  id = true, type = true, value = true, error = true, node = true, exception = true, unsupported = true,
+  id = true, type = true, value = true, error = true, node = true, exception = true, stack = true, unsupported = true,
 }
 
 --| @type ClientCommand [target-files/target-clients]
 --| How to start a client program: the result of `client`.
---| @option argv Words = required -- the program and its arguments
+--| @option argv Words = required -- the program and its arguments. A word that begins with `./` or `../` is a path
+--|   from the directory of the target file
 --| @option env Texts -- additional environment variables
 --| @option base64 boolean = false -- encodes strings with NUL or invalid UTF-8 as `{"base64": "/w=="}`, in requests and
 --|   in answers
@@ -58,7 +60,7 @@ local function command_of(cluster)
   for name, value in pairs(with_inherited(given.env or {})) do argv[#argv + 1] = ("%s=%s"):format(name, value) end
   table.sort(argv)
   if #argv > 0 then table.insert(argv, 1, "env") end
-  return table.move(given.argv, 1, #given.argv, #argv + 1, argv), given.shared
+  return table.move(runtime.resolve_paths(given.argv, cluster.here), 1, #given.argv, #argv + 1, argv), given.shared
 end
 
 -- Returns the line of a standard error that most likely says why the program exited.
@@ -67,10 +69,15 @@ local function cause_in(errors)
     or ("\n" .. errors):match("^.*\n(%S[^\n]*)")
 end
 
+local function fail_to_start(why)
+  runtime.report_missing(why)
+  mistake("the client program does not start: " .. why)
+end
+
 -- Takes the results of a wait for a line. Returns its JSON object and the line; or nil, the reason, and whether the
 -- program may still be working.
 local function object_in(line, word, _, status, errors)
-  if line == false then mistake("the client program does not start: " .. word) end
+  if line == false then fail_to_start(word) end
   if status then
     if program then runtime.report_exit(program, status, is_ready, after_unknown) end
     local cause = cause_in(errors)
@@ -95,7 +102,8 @@ local function start(cluster)
   end
   local why
   program, why = process.start(argv)
-  if not program then mistake("the client program does not start: " .. why) end
+  if not program then fail_to_start(why) end
+  runtime.follow_output(program)
   started_at = os.clock()
 end
 
@@ -117,6 +125,7 @@ local function await_ready(cluster, timeout)
     return false, text
   end
   if first.type ~= "ready" then reject(text, 'but its first line must be {"type": "ready"}') end
+  if not has_answered then runtime.report_ready() end
   is_ready = not shared -- a shared program may be started again between two calls
   return true
 end
@@ -126,7 +135,8 @@ local function accept(answer, line)
   if answer.id ~= last_id then reject(line, 'but each request needs exactly one answer, with the same "id"') end
   for name in pairs(answer) do
     if not answer_fields[name] then
-      reject(line, 'but an answer has only "id", "type", "value", "error", "node", "exception" and "unsupported"')
+      reject(line, 'but an answer has only "id", "type", "value", "error", "node", "exception", "stack" and '
+        .. '"unsupported"')
     end
   end
   local names_node = answer.node ~= nil and answer.node ~= json.null and runtime.client_number() > 0
@@ -137,7 +147,7 @@ local function accept(answer, line)
   if answer.type == "ok" then return "ok", answer.value end
   local reason = answer.error ~= json.null and answer.error or nil
   if answer.unsupported == true then mistake(("the client program answers: %s"):format(reason or "unsupported")) end
-  if answer.exception == true then runtime.report_exception(reason or "no message") end
+  if answer.exception == true and not shared then runtime.report_exception(line) end
   return answer.type, reason
 end
 
@@ -230,4 +240,10 @@ for _, f in pairs(names) do
 end
 file.open = function(cluster, node) return { cluster = cluster, node = node } end
 file.close = function() if owes_answer then stop() end end
-return await_ready
+
+return function(cluster, only_looks)
+  if not only_looks then return await_ready(cluster) end
+  if not is_ready then return end
+  local _, _, working = object_in(program:receive(LOOK_SECONDS))
+  if not working then stop() end
+end

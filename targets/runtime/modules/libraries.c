@@ -226,9 +226,28 @@ static int advice_for_output(lua_State *L) {
     return 1;
 }
 
+/* A program starts in a directory of its own, but with ./app.py, the user means the file beside the target file. */
+int resolve_paths_for_lua(lua_State *L) {
+    const char *here = luaL_checkstring(L, 2);
+    lua_newtable(L);
+    for (lua_Integer i = 1; lua_geti(L, 1, i) != LUA_TNIL; lua_seti(L, 3, i++)) {
+        const char *word = lua_type(L, -1) == LUA_TSTRING ? lua_tostring(L, -1) : "";
+        bool is_here = strncmp(word, "./", 2) == 0;
+        if (!(is_here || strncmp(word, "../", 3) == 0) || strpbrk(word, " \t\n")) continue;
+        lua_pushfstring(L, "%s/%s", here, word + (is_here ? 2 : 0));
+        lua_remove(L, -2);
+    }
+    lua_pop(L, 1);
+    return 1;
+}
+
 void client_program_open(lua_State *L) {
     static const luaL_Reg runtime[] = {{"client_number", client_number},
                                        {"advice", advice_for_output},
+                                       {"resolve_paths", resolve_paths_for_lua},
+                                       {"follow_output", client_follow_output},
+                                       {"report_missing", client_report_missing},
+                                       {"report_ready", client_report_ready},
                                        {"report_exit", client_report_exit},
                                        {"report_overdue", client_report_overdue},
                                        {"report_exception", client_report_exception},
@@ -257,6 +276,7 @@ void client_program_open(lua_State *L) {
 int client_program_start(lua_State *L) {
     lua_getfield(L, LUA_REGISTRYINDEX, "harrow.start_client");
     state_push_cluster(L);
-    lua_call(L, 1, 0);
+    lua_pushboolean(L, state_of(L)->call->looks_at_program);
+    lua_call(L, 2, 0);
     return 0;
 }

@@ -31,7 +31,9 @@ struct child_process {
     size_t written; /* bytes of the input that were written */
     size_t logged;  /* bytes at the start of the standard error's buffer that are in the log */
     struct secret_stream log;
-    struct client_event exit; /* what is known so far, in case it is a client program */
+    bool is_client;
+    struct client_output output; /* of a client program */
+    struct client_event exit;    /* what is known so far, in case it is one */
 };
 
 static void close_child_fd(struct child_process *r, int i) {
@@ -45,7 +47,8 @@ static void log_piece(struct child_process *r, struct bytes piece, bool is_end) 
     char name[24] = "programs";
     if (r->state->client) snprintf(name, sizeof name, "client%u", r->state->client);
     client_log_append(r->state->cluster, name, text);
-    last_words_add(&r->exit.log, text);
+    last_words_add(&r->exit.text, text);
+    if (r->is_client) client_output_add(r->state->pool, &r->output, r->exit.request.client, text);
 }
 
 static void stop_child(struct child_process *r) {
@@ -55,7 +58,8 @@ static void stop_child(struct child_process *r) {
     tool_kill(&r->process);
     buffer_free(&r->out[0]);
     buffer_free(&r->out[1]);
-    buffer_free(&r->exit.log);
+    buffer_free(&r->output.line);
+    buffer_free(&r->exit.text);
     buffer_free(&r->exit.crash);
     r->logged = 0;
 }
@@ -283,7 +287,7 @@ static int program_send(lua_State *L) {
     const char *failure_code = state_send(r->state, r->ends[INPUT], bytes_of(text, size), deadline_ns, &sent);
     if (!failure_code) {
         r->exit.from_ns = state_now(r->state);
-        r->exit.log.size = 0;
+        r->exit.text.size = 0;
     }
     return send_results(L, failure_code, sent);
 }
@@ -345,11 +349,17 @@ static int program_close(lua_State *L) {
     return 0;
 }
 
+int client_follow_output(lua_State *L) {
+    struct child_process *r = luaL_checkudata(L, 1, CHILD_PROCESS_TYPE);
+    r->is_client = true;
+    r->exit.request.client = r->state->client;
+    return 0;
+}
+
 int client_report_exit(lua_State *L) {
     struct child_process *r = luaL_checkudata(L, 1, CHILD_PROCESS_TYPE);
     const struct state *s = r->state;
     r->exit.time_ns = state_now(s);
-    r->exit.client = s->route ? s->client : 0;
     r->exit.status = (int)lua_tointeger(L, 2);
     r->exit.was_ready = lua_toboolean(L, 3);
     r->exit.after_unknown = lua_toboolean(L, 4);

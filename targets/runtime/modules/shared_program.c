@@ -36,7 +36,7 @@ struct waiter { /* one for each slot and poller */
 
 struct unanswered {
     uint64_t id, sent_ns, deadline_ns;
-    uint32_t client; /* 0 unless it is an operation */
+    struct client_request request;
 };
 
 struct shared_program {
@@ -53,6 +53,7 @@ struct shared_program {
     struct buffer greeting, stray; /* its first line, and one that answers no request; each with its newline */
     struct buffer input, output, last_words, crash;
     struct secret_stream log;
+    struct client_output printed;
     uint64_t last_id;
     struct unanswered *unanswered;
     size_t unanswered_count, unanswered_capacity;
@@ -85,17 +86,18 @@ static void wake(struct waiter *w, unsigned outcome, struct bytes text) {
     eventfd_write(w->fd, 1);
 }
 
-static void report_if_overdue(struct shared_program *p, struct unanswered *u, uint64_t grace_ns) {
-    if (!u->client || now_of(p) < u->deadline_ns + grace_ns) return;
-    client_event_add(p->pool, (struct client_event){u->sent_ns, u->deadline_ns, u->client, true});
-    u->client = 0;
+static void report_if_overdue(struct shared_program *p, const struct unanswered *u, uint64_t grace_ns) {
+    if (u->request.client && now_of(p) >= u->deadline_ns + grace_ns)
+        client_event_add(p->pool,
+                         (struct client_event){CLIENT_OVERDUE, u->sent_ns, u->deadline_ns, now_of(p), u->request});
 }
 
-/* Returns false if no request has this id. */
-static bool mark_answered(struct shared_program *p, uint64_t id) {
+/* Returns false if no request has this id. No call may wait for the answer any more, so its exception counts here. */
+static bool mark_answered(struct shared_program *p, uint64_t id, struct bytes line, bool is_exception) {
     for (size_t i = p->unanswered_count; i-- > 0;) {
         if (p->unanswered[i].id != id) continue;
         report_if_overdue(p, &p->unanswered[i], OVERDUE_NS);
+        if (is_exception) client_exception_add(p->pool, p->unanswered[i].request, line);
         p->unanswered[i] = p->unanswered[--p->unanswered_count];
         return true;
     }
@@ -112,8 +114,9 @@ static void on_line(struct shared_program *p, struct bytes line) {
         struct bytes digits = json_field_text(line, "id");
         for (size_t i = 0; i < digits.size && digits.data[i] >= '0' && digits.data[i] <= '9'; i++)
             id = 10 * id + (uint64_t)(digits.data[i] - '0');
-        if (!mark_answered(p, id) && !p->stray.size) copy_text(&p->stray, line);
         p->after_unknown = bytes_equal(json_field_text(line, "type"), bytes_str("\"info\""));
+        bool is_exception = p->after_unknown && bytes_equal(json_field_text(line, "exception"), bytes_str("true"));
+        if (!mark_answered(p, id, line, is_exception) && !p->stray.size) copy_text(&p->stray, line);
         p->last_words.size = 0;
     }
     for (struct waiter *w = p->waiters; w < p->waiters + p->waiters_count; w++)
@@ -146,6 +149,7 @@ static void log_piece(struct shared_program *p, struct bytes piece, bool is_end)
     struct bytes text = secret_stream_pass(&p->log, piece, is_end);
     client_log_append(&p->pool->cluster, "client", text);
     last_words_add(&p->last_words, text);
+    client_output_add(p->pool, &p->printed, 0, text);
 }
 
 static void read_log(struct shared_program *p) {
@@ -207,7 +211,8 @@ static void end_program(struct shared_program *p, unsigned outcome, int status) 
 }
 
 static void on_exit_of_program(struct shared_program *p) {
-    struct client_event x = {now_of(p), now_of(p), .was_ready = p->greeting.size, .after_unknown = p->after_unknown};
+    struct client_event x = {CLIENT_EXIT, now_of(p), now_of(p), .was_ready = p->greeting.size,
+                             .after_unknown = p->after_unknown};
     assert(p->process.pid > 0);                               /* or the signal would go to harrow's own group */
     if (!p->pool->cluster.io) kill(-p->process.pid, SIGKILL); /* its children */
     if (!tool_take_status(&p->process, &x.status)) {
@@ -215,7 +220,7 @@ static void on_exit_of_program(struct shared_program *p) {
         return;
     }
     log_piece(p, (struct bytes){0}, true);
-    copy_text(&x.log, bytes_in(&p->last_words));
+    copy_text(&x.text, bytes_in(&p->last_words));
     x.crash = p->crash;
     p->crash = (struct buffer){0};
     client_event_add(p->pool, x);
@@ -295,6 +300,7 @@ void shared_program_close(struct third_party_pool *pool) {
     close_fd(&p->wake_fd);
     log_piece(p, (struct bytes){0}, true);
     secret_stream_free(&p->log);
+    buffer_free(&p->printed.line);
     struct buffer *buffers[] = {&p->command, &p->greeting, &p->stray, &p->input, &p->output, &p->last_words, &p->crash};
     for (size_t i = 0; i < sizeof buffers / sizeof *buffers; i++) buffer_free(buffers[i]);
     pthread_mutex_destroy(&p->lock);
@@ -310,6 +316,15 @@ void shared_program_report_overdue(struct third_party_pool *pool) {
     pthread_mutex_lock(&p->lock);
     for (size_t i = 0; i < p->unanswered_count; i++) report_if_overdue(p, &p->unanswered[i], 0);
     pthread_mutex_unlock(&p->lock);
+}
+
+bool third_party_awaits_client(struct third_party_pool *pool) {
+    struct shared_program *p = pool->shared_program;
+    bool awaits = false;
+    pthread_mutex_lock(&p->lock);
+    for (size_t i = 0; i < p->unanswered_count; i++) awaits |= p->unanswered[i].request.client != 0;
+    pthread_mutex_unlock(&p->lock);
+    return awaits;
 }
 
 static struct shared_program *program_of(lua_State *L) {
@@ -400,8 +415,7 @@ int shared_program_ask(lua_State *L) {
         wake(w, WAITER_LOST, bytes_str(""));
     } else {
         ARRAY_ROOM(p->unanswered, p->unanswered_count, p->unanswered_capacity);
-        p->unanswered[p->unanswered_count++] =
-            (struct unanswered){id, now_of(p), s->deadline_ns, s->route ? s->client : 0};
+        p->unanswered[p->unanswered_count++] = (struct unanswered){id, now_of(p), s->deadline_ns, client_request_of(s)};
         buffer_append(&p->output, request, size);
         write_requests(p);
         if (p->output.size) eventfd_write(p->wake_fd, 1);

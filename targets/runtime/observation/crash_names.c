@@ -63,9 +63,10 @@ static bool is_expected(const struct crash_names *n, const char *text) {
 
 /* Calls the function on the stack. If it fails on some log, the crash still counts, and the error is its name. */
 static struct crash_name call(struct crash_names *n, int arguments) {
-    lua_pcall(n->L, arguments, 5, 0);
-    lua_settop(n->L, NAME_EXIT + 5);
-    bool is_runtime_error = lua_toboolean(n->L, -2), is_lost_connection = lua_toboolean(n->L, -1);
+    lua_pcall(n->L, arguments, 6, 0);
+    lua_settop(n->L, NAME_EXIT + 6);
+    bool is_runtime_error = lua_toboolean(n->L, -3), is_network_error = lua_toboolean(n->L, -2);
+    bool is_lost_connection = lua_toboolean(n->L, -1);
     for (int i = 0; i < 3; i++) {
         const char *text = lua_tostring(n->L, NAME_EXIT + 1 + i);
         free(n->texts[i]);
@@ -74,7 +75,7 @@ static struct crash_name call(struct crash_names *n, int arguments) {
     }
     lua_settop(n->L, NAME_EXIT);
     bool is_allowed = is_lost_connection || is_expected(n, n->texts[0]) || is_expected(n, n->texts[1]);
-    return (struct crash_name){n->texts[0], n->texts[1], n->texts[2], is_allowed, is_runtime_error};
+    return (struct crash_name){n->texts[0], n->texts[1], n->texts[2], is_allowed, is_runtime_error, is_network_error};
 }
 
 static void push_bytes(lua_State *L, struct bytes text) {

@@ -13,6 +13,7 @@ struct crash_name {        /* printable UTF-8, which lasts until the next call *
     const char *stack;     /* a line for each of the top frames; may be "" */
     bool is_expected;      /* `may_crash` matches the cause or the headline, or a thread or task lost its connection */
     bool is_runtime_error; /* such as an index out of range or a failed assertion, which fewer faults excuse */
+    bool is_network_error; /* the message says that a connection failed or timed out */
 };
 
 struct exit_evidence {

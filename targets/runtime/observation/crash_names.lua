@@ -190,6 +190,7 @@ end
 --
 -- `raise X from e` passes e on, and so does a plain `raise X` in the handler. If the handler fails in any other way,
 -- that is a bug of its own. A group passes on its members, which follow it between rulers. Each is a chain, too.
+-- To catch a KeyError or an IndexError is Python's way to look something up, so that one is no runtime error.
 local function read_python_chain(texts, at)
   local report, last = read_python_exception(texts, at)
   local i, link = last, nil
@@ -209,6 +210,7 @@ local function read_python_chain(texts, at)
       local later, ends = read_python_exception(texts, i)
       if not later then break end
       report = (later.raises or link:find("^The above")) and passed_on(report, later) or later
+      report.is_lookup = report.wrapper and matches_any(report.what, { "^KeyError$", "^IndexError$" })
       i, last, link = ends, ends, nil
     elseif texts[i]:find(TRACEBACK) or texts[i]:find("^%+%-") then
       break
@@ -386,7 +388,7 @@ local function read_line(line)
   line = without_dates(text or line)
   local what = words(text and line or without_prefix(line))
   if what == "" then what = words(line) end
-  return { what = what, frames = { text and file and frame_at(nil, file, number) or nil } }
+  return { line = line, what = what, frames = { text and file and frame_at(nil, file, number) or nil } }
 end
 
 -- What backtrace(3) has printed in a handler of the program: the frames after the C library's return from the handler.
@@ -411,8 +413,25 @@ local function split(text)
   return lines
 end
 
--- Returns the cause, the headline, the stack, and whether it is a runtime error. The place comes first in the cause,
--- because a long one is cut.
+local network_errors = { "[Cc]onnection reset", "[Bb]roken pipe", "[Cc]onnection timed out", "Connect call failed",
+  "[Nn]o route to host", "is unreachable", "ECONN%u+", "EPIPE", "ETIMEDOUT", "E%u+UNREACH", "socket hang up",
+  "connection refused", "i/o timeout", "context canceled", "context deadline exceeded", "^panic: unexpected EOF",
+  "^panic: EOF", table.unpack(failed_fetches) }
+-- Drivers and resolvers have their own words for a server that they cannot reach.
+local lost_servers = { "[Cc]onnection refused", "[Cc]onnection to .* failed", "[Cc]onnection %a* ?closed",
+  "[Cc]onnection [%a ]*terminated", "closed the connection", "terminating connection", "[Ll]ost connection",
+  "[Cc]onnection lost", "[Cc]ould not connect", "[Cc]an'?n?o?t connect", "[Uu]nable to connect", "[Ff]ailed to connect",
+  "server has gone away", "bad connection", "timed out", "no such host", "name resolution", "translate host name",
+  "Name or service not known", "ENOTFOUND", "EAI_AGAIN" }
+
+local function is_network_error(report)
+  local message = report and (report.message or report.line)
+  if not message then return false end
+  return matches_any(report.what, of_task) or matches_any(message, network_errors) or matches_any(message, lost_servers)
+end
+
+-- Returns the cause, the headline, the stack, and whether it is a runtime error or a network error. The place comes
+-- first in the cause, because a long one is cut.
 local function describe(report, stack)
   local frames = report.needs_caller and report.frames or own_frames(report.frames)
   local top, caller, shown = frames[1], frames[2], {}
@@ -432,8 +451,9 @@ local function describe(report, stack)
 
   -- Node.js reports a network error in `fetch` as a TypeError, whatever its cause.
   local is_runtime_error = report.is_runtime_error or stack.asserts or reports_runtime_error(wrapper)
-    or reports_runtime_error(report.message) and not matches_any(wrapper, failed_fetches)
-  return cause ~= "" and cause or "no message", headline, table.concat(shown, "\n"), is_runtime_error
+    or reports_runtime_error(report.message) and not report.is_lookup and not matches_any(wrapper, failed_fetches)
+  return cause ~= "" and cause or "no message", headline, table.concat(shown, "\n"), is_runtime_error,
+    is_network_error(report) or is_network_error(report.wrapper)
 end
 
 local IN_HANDLER = "^Exception occurred during processing of request"
@@ -443,10 +463,6 @@ local swallowed = { "Exception in callback ", "Task exception was never retrieve
   "UnhandledPromiseRejectionWarning", IN_HANDLER, GO_HANDLER }
 local CONTEXT_LINES_MAX = 40 -- in its debug mode, asyncio prints where the task was created
 
-local network_errors = { "[Cc]onnection reset", "[Bb]roken pipe", "[Cc]onnection timed out", "Connect call failed",
-  "[Nn]o route to host", "is unreachable", "ECONN%u+", "EPIPE", "ETIMEDOUT", "E%u+UNREACH", "socket hang up",
-  "connection refused", "i/o timeout", "context canceled", "context deadline exceeded", "^panic: unexpected EOF",
-  "^panic: EOF", table.unpack(failed_fetches) }
 -- A handler of socketserver reads its request from a file, so a lost connection looks like the end of that file. The
 -- handler notices it only when it parses what it has got.
 local cut_requests = { "JSONDecodeError", "^UnicodeDecodeError", "^struct%.error: unpack", "^EOFError",
@@ -465,6 +481,7 @@ local function name_failure(text)
   local lines = split(text)
   local report = read_report(lines, 1,
     { read_assertion, read_java, read_rejection, read_go, read_rust, read_sanitizer, read_python })
+  report = report or matches_any(lines[2], { "^    at " }) and read_node(lines, 1, lines[1])
   local is_swallowed = matches_any(lines[1], swallowed)
   for at = 2, math.min(#lines, is_swallowed and CONTEXT_LINES_MAX or lines[1]:find("^Exception ") and 4 or 0) do
     report = report or read_report(lines, at, { read_python, is_swallowed and read_java or nil })
@@ -473,10 +490,10 @@ local function name_failure(text)
     report = read_line(lines[1])
     report.is_runtime_error = quotes_runtime_error(lines[1])
   end
-  local cause, headline, stack, is_runtime_error = describe(report)
+  local cause, headline, stack, is_runtime_error, of_network = describe(report)
   local is_lost = not is_runtime_error
     and (is_lost_connection(lines[1], report) or is_lost_connection(lines[1], report.wrapper))
-  return cause, is_lost and "" or headline, stack, is_runtime_error, is_lost
+  return cause, is_lost and "" or headline, stack, is_runtime_error, of_network, is_lost
 end
 
 local function last_assertion(lines)
@@ -570,9 +587,9 @@ local function name_exit(text, failure, last_line, signal, frames)
   report = not signal and final_node_exception(lines) or first_rust_panic(lines, failure)
   if report then return describe(report) end
   if failure then
-    local cause, headline, own_stack, is_runtime_error = name_failure(failure)
+    local cause, headline, own_stack, is_runtime_error, of_network = name_failure(failure)
     if own_stack == "" then own_stack = select(3, describe({ what = "", frames = stack })) end
-    return cause, headline, own_stack, is_runtime_error or stack.asserts
+    return cause, headline, own_stack, is_runtime_error or stack.asserts, of_network
   end
   -- An exception ends a program with a status, so a signal after it has another reason.
   local exception = final_python_exception(lines, last_line)

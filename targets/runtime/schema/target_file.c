@@ -411,8 +411,12 @@ const struct schema_field target_fields[] = {
      *| Tells harrow not to restart a node that has exited by itself.
      *| @example stays_down = true */
     {"stays_down", SCHEMA_BOOLEAN},
+    /*| @field Target.waits_for_restart boolean = false
+     *| Declares that a node stops working after a failed write, so harrow restarts it when that fault ends.
+     *| @example waits_for_restart = true */
+    {"waits_for_restart", SCHEMA_BOOLEAN},
     /*| @field Target.may_exit boolean = false
-     *| Declares that nodes [exit by design](checks.md#nodes-that-exit-by-themselves), so an exit is not a failure.
+     *| Declares that nodes [exit by design](checks.md#nodes-that-exit-by-themselves). A runtime error still fails.
      *| @example may_exit = true */
     {"may_exit", SCHEMA_BOOLEAN},
     /*| @field Target.may_crash string[]

@@ -234,8 +234,9 @@ static const struct schema_field service_fields[] = {
      *| [a fault explains it](checks.md#nodes-that-exit-by-themselves). harrow restarts the node after one second. If
      *| the node exits before the workload starts, the run ends with an error.
      *|
-     *| With `"always"` or `"on-failure"`, exits are expected, even before the workload starts. A memory error such
-     *| as a segmentation fault is still a failure, and so is a crash loop that continues after the faults.
+     *| With `"always"` or `"on-failure"`, a plain exit is allowed, even before the workload starts. So is a stop
+     *| because of a network error. Any other panic, uncaught exception or fatal exit is still a failure, and so is a
+     *| crash loop that continues after the faults. With `may_exit = false`, the policy allows no exit.
      *|
      *| With `"always"` or `"on-failure"`, restarts back off as under Docker. The delay begins at 0.1 s and doubles
      *| up to a minute, until the program has run for 10 s. While a node has to start or to recover within a limit,
@@ -420,6 +421,7 @@ static void push_core(lua_State *L) {
                                          {"fail", fail_in_service},
                                          {"shipped", compile_shipped},
                                          {"shared", access_shared},
+                                         {"resolve_paths", resolve_paths_for_lua},
                                          {"with_inherited", inherit_keys_for_lua},
                                          {NULL, NULL}};
     luaL_newlib(L, functions);
@@ -554,7 +556,8 @@ static void read_service(lua_State *L, struct third_party_target *t, uint32_t in
                           .from_zero = given.from_zero,
                           .is_shipped = number_at(L, item, "shipped"),
                           .has_leader = third_party_has(own, "status") || names_leaders(own),
-                          .may_exit = third_party_has(own, "may_exit")};
+                          .may_exit = third_party_has(own, "may_exit"),
+                          .restarts = number_at(L, item, "restarts")};
     strcpy(s->name, r.context);
     add_log_patterns(&r, s, &own->logs, &t->logs);
     add_known_causes(&r, s, &own->known, &t->known);

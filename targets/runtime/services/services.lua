@@ -77,15 +77,8 @@ local function declare_settings(name, declared, values)
   return names
 end
 
--- A node starts in its own folder, but with ./app.py, the user means the file beside the target file.
-local function resolve_paths(cluster, argv, image)
-  local words = {}
-  for i, word in ipairs(argv) do
-    local is_relative = not image and tostring(word):find("^%.%.?/%S*$")
-    words[i] = is_relative and cluster.here .. "/" .. word:gsub("^%./", "") or word
-  end
-  return words
-end
+-- In an image, ./app.py is a file of the image.
+local function resolve_paths(cluster, argv, image) return image and argv or core.resolve_paths(argv, cluster.here) end
 
 -- Returns the function `node`. The service's fields replace those in the result of `inner`, but add to its tables.
 local function node_function(given, inner, image)
@@ -207,10 +200,10 @@ local function describe(name, given)
   own.ready = ready_function(given, ready, own.image)
   if given.user ~= nil then own.user = given.user == true end
   if own.uses_names == nil and not given.target then own.uses_names = file.uses_names end
-  own.may_exit = own.may_exit or given.restart == "always" or given.restart == "on-failure"
   return { name = name, given = given, target = target, file = own, settings = settings,
     count = math.tointeger(given.count) or 1, shipped = type(given.target) == "string",
     has_ready = ready ~= nil or given.pod ~= nil and has_probes(given.pod),
+    restarts = own.may_exit ~= false and (given.restart == "always" or given.restart == "on-failure"),
     is_suite = given.suite and true or false }
 end
 

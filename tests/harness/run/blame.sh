@@ -134,10 +134,10 @@ check_restart_after_failed_writes() {
     sed -i '/^  ready/s/true/os.clock() < 2/' store.lua
     write_scenario 'settle = 1, nemesis = function(c) sleep(1) c:during(disk.error(1, { sync = 1 }), 0.5) end,'
     go s.lua --target ./store.lua
-    expect_run "a node that stops serving after a failed sync may need a restart" 2 'why +recovers: .*for a restart'
+    expect_run "a node must not stop serving after a failed sync" 1 'why +recovers: .*waits_for_restart = true'
     write_scenario 'settle = 1, nemesis = function(c) sleep(1) c:during(disk.stall(1, { by = 0.2 }), 0.5) end,'
     go s.lua --target ./store.lua
-    expect_run "but not after a slow one" 1 'why +recovers: n1 runs, but is not ready'
+    expect_run "nor after a slow one" 1 'why +recovers: n1 runs, but is not ready'
 }
 
 check_final_read_of_pinned_client() {

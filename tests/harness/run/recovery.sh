@@ -242,7 +242,7 @@ stuck() { # the condition for the nodes that are never ready again
 failed_writes='c:during(disk.error(2, { write = 1 }), 1)'
 try "failed writes of one node do not excuse another" 1 '^why +recovers: n3 runs, but is not ready' \
     "$(stuck 'node.id > 1')" "$failed_writes"
-try "unless the whole group may depend on it" 2 '^why +recovers: .*waiting for a restart' \
+try "nor the whole group" 1 '^why +recovers: n1 runs, but is not ready' \
     "$(stuck true)" "$failed_writes"
 
 # shellcheck disable=SC2016 # the node's shell expands $n

@@ -76,6 +76,7 @@ def try_outcomes(program: Program) -> None:
 
     answer = program.ask("throw")
     expect("an exception has its text in one line", answer.pop("error").endswith("first second"), True)
+    expect("and its stack", "conformance" in answer.pop("stack").lower(), True)
     expect("it is an unknown outcome", answer, {"exception": True, "type": "info"})
     expect("the log has its trace", "conformance" in program.read_log().lower(), True)
     for f, what in ("nothing", "a missing outcome"), ("nan", "a result that is not JSON"):

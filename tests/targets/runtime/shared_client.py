@@ -36,7 +36,10 @@ def misbehave(request: dict[str, Any]) -> dict[str, Any] | None:
         return {"type": "fail", "error": "no function for 'put'", "unsupported": True}
     if bug == "stray":
         return {"type": "ok", "id": 0}
-    return {"type": "info", "error": "KeyError: 7", "exception": True}
+    if bug == "last":
+        threading.Timer(1.4, os.abort).start()
+        return {"type": "ok"}
+    return {"type": "info", "error": "AssertionError" if bug == "assertion" else "PoolError: 7", "exception": True}
 
 
 print("started", file=sys.stdout if form == "shared" else sys.stderr, flush=True)

@@ -40,7 +40,11 @@ expect_said "a shared program answers in any order, and the run repeats" 0 'late
 expect_found "one copy serves all clients, and its standard output is logged" '^1$' \
     "$(grep -ch started store/*/client.log | sed -n 1p)"
 try quiet idle.lua:bug=exception
-expect_said "unhandled exceptions are counted" 0 'did not handle 1 exception; the first: KeyError: 7'
+expect_said "unhandled exceptions are counted" 0 'did not handle 1 exception; the first: PoolError: 7'
+try quiet idle.lua:bug=assertion
+expect_said "a failed assertion is a failure, even without its stack" 1 'client_programs +invalid .*AssertionError'
+try quiet idle.lua:form=own:bug=last
+expect_said "a crash after the last request" 1 'client_programs +invalid .*SIGABRT'
 try quiet idle.lua:bug=unsupported
 expect_said "an operation that the program lacks" 2 "no function for 'put'"
 try quiet idle.lua:bug=stray
@@ -73,12 +77,12 @@ for form in shared own; do
     expect_said "$form: an exit after an unknown outcome is only counted" 0 'client_programs.*[0-9] exit'
 done
 try paused idle.lua:form=own:bug=hang
-expect_found "a fault excuses a hang" 'client_programs +valid.*excused timeout' "$(cat out.txt)"
+expect_found "a paused node excuses a timeout" 'client_programs +valid.*excused timeout' "$(cat out.txt)"
 try paused idle.lua:bug=raise
-expect_found "and an exception" 'crash of the client program was excused' "$(cat out.txt)"
+expect_found "and an exception" 'crash was excused' "$(cat out.txt)"
 if can "a hang in real time" local; then
-    try quiet idle.lua:bug=hang --world local --time 4
-    expect_found "in real time, a hang is not invalid" 'client_programs +unknown .*no answer|excused timeout' \
+    try quiet idle.lua:form=own:bug=hang --world local --time 4
+    expect_found "in real time, a short hang is not invalid" 'client_programs +unknown .*no answer|excused timeout' \
         "$(cat out.txt)"
 fi
 finish

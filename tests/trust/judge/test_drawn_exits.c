@@ -16,13 +16,15 @@ static struct node_phase draw_phase(struct prng *r) {
     phase.joining = phase.starting && one_in(r, 2);
     phase.stopping = one_in(r, 10);
     phase.leaving = one_in(r, 10);
+    phase.unproven = one_in(r, 10);
     return phase;
 }
 
 /* The runs of earlier releases have no places. */
 static struct failure_place draw_place(struct prng *r, const struct exit_facts *e) {
     if (!e->has_target_file || one_in(r, 4)) return (struct failure_place){0};
-    return (struct failure_place){one_in(r, 2) ? "log.c:1" : "vote.c:2", .is_expected = one_in(r, 6)};
+    return (struct failure_place){one_in(r, 2) ? "log.c:1" : "vote.c:2", one_in(r, 2) ? "panic" : NULL,
+                                  .is_expected = one_in(r, 6), .is_network_error = one_in(r, 6)};
 }
 
 static void draw_deliveries(const struct drawn_facts *d, struct exit_facts *e) {
@@ -66,6 +68,7 @@ static void draw_exits(const struct drawn_facts *d, struct exit_facts *e) {
         x->failed_assertion = e->bundled && x->signal == SIGABRT;
         x->text = history_intern(d->history, "ended");
         x->place = draw_place(d->r, e);
+        x->says_fatal = x->status && one_in(d->r, 2);
         x->of_child = x->place.cause && x->signal && x->signal != SIGKILL && one_in(d->r, 3);
     }
 }
@@ -101,8 +104,10 @@ static void draw(const struct drawn_facts *d) {
 
     uint32_t restarted = drawn_nodes(d, 2);
     e->may_exit = false;
-    d->facts->application =
-        (struct services){{{"app", restarted, .may_exit = true}, {"db", first_nodes(d->facts->nodes) & ~restarted}}, 2};
+    d->facts->application = (struct services){{{"app", restarted, .may_exit = one_in(d->r, 4), .restarts = true},
+                                               {"db", first_nodes(d->facts->nodes) & ~restarted}},
+                                              2};
+    EACH_PLACE(node, restarted) e->callees[node] = drawn_nodes(d, 3) & ~restarted;
 }
 
 static bool loses_unsynced_data(const struct exit_facts *e, const struct delivery *x) {
@@ -135,15 +140,39 @@ static bool has_cause(const struct facts *f, uint8_t node, uint64_t time_ns, uin
 static bool is_allowed(const struct facts *f, uint8_t node, uint8_t subject, struct node_phase phase) {
     bool is_declared = f->exits.may_exit;
     EACH_SERVICE(s, &f->application) is_declared |= s->may_exit && in_mask(s->nodes, node);
-    if (subject == SUBJECT_RUNTIME) return is_declared;
-    return subject != SUBJECT_MEMORY && (is_declared || phase.stopping || phase.leaving);
+    return subject != SUBJECT_MEMORY && subject != SUBJECT_RUNTIME && (is_declared || phase.stopping || phase.leaving);
+}
+
+static bool has_policy(const struct facts *f, uint8_t node, uint8_t subject) {
+    bool restarts = false;
+    EACH_SERVICE(s, &f->application) restarts |= s->restarts && in_mask(s->nodes, node);
+    return restarts && subject != SUBJECT_MEMORY && subject != SUBJECT_RUNTIME;
+}
+
+static bool may_give_up(struct node_phase phase, struct failure_place place) {
+    return phase.starting || phase.unproven || place.is_network_error;
+}
+
+static bool policy_allows(const struct facts *f, const struct node_exit *x) {
+    if (!has_policy(f, x->node, x->subject)) return false;
+    if (may_give_up(x->phase, x->place)) return true;
+    if ((x->signal && x->signal != SIGKILL) || (x->status && x->place.headline)) return false;
+    if (!x->says_fatal) return true;
+    for (uint32_t i = 0; i < f->history->faults_count; i++) {
+        const struct fault_record *fault = &f->history->faults[i];
+        bool is_recent = x->time_ns <= fault->end_ns || x->time_ns - fault->end_ns <= 5 * NS_PER_S;
+        if (fault->start_ns < x->time_ns && is_recent &&
+            f->scopes[i].nodes & (f->exits.callees[x->node] | 1u << x->node))
+            return true;
+    }
+    return false;
 }
 
 static struct judgement exits(const struct facts *f) {
     const struct exit_facts *e = &f->exits;
     int least = 0, greatest = 0;
     EACH_FACT(x, e->exits) {
-        if (x->failed_assertion || is_allowed(f, x->node, x->subject, x->phase) ||
+        if (x->failed_assertion || is_allowed(f, x->node, x->subject, x->phase) || policy_allows(f, x) ||
             has_cause(f, x->node, x->time_ns, x->subject, x->phase))
             continue;
         if (e->may_exit_joining && x->phase.joining && !x->signal && x->subject != SUBJECT_MEMORY) continue;
@@ -160,6 +189,7 @@ static struct judgement logs(const struct facts *f) {
     EACH_FACT(x, f->exits.failures) {
         if (x->kind == FAILURE_WRONG_PATTERN) missed = INFINITY;
         if (x->place.is_expected && x->subject != SUBJECT_MEMORY) continue;
+        if (x->kind == FAILURE_PANIC && has_policy(f, x->node, x->subject) && may_give_up(x->phase, x->place)) continue;
         if (x->kind == FAILURE_LINE || (x->kind == FAILURE_PANIC && !is_allowed(f, x->node, x->subject, x->phase)))
             count += !has_cause(f, x->node, x->time_ns, x->subject, x->phase);
     }

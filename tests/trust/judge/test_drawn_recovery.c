@@ -111,7 +111,7 @@ static bool is_behind(const struct recovery_facts *v, const struct health_facts 
 }
 
 struct survey { /* masks of nodes */
-    uint32_t absent, behind, gaining, running, may_await_restart, dead;
+    uint32_t absent, behind, gaining, dead;
     bool in_order, lacks_leader, differ, lacks_index, is_healthy;
 };
 
@@ -127,11 +127,6 @@ static struct survey survey_of(const struct facts *f, const struct health_facts 
         if (is_behind(v, h, n)) s.behind |= 1u << n;
         if (node->gained_ns && node->gained_ns + v->limit_ns / 4 >= h->wait.until_ns) s.gaining |= 1u << n;
         if (node->exited && (node->exits >= 2 || node->exited_ns + 2 * NS_PER_S <= h->wait.until_ns)) s.dead |= 1u << n;
-        if (!node->exited && !node->paused) s.running |= 1u << n;
-        EACH_FACT(x, f->exits.deliveries)
-            if (x->node == n && x->kind == DELIVERY_WRITE_ERROR && x->last_ns > node->started_ns && node->third_party &&
-                in_mask(s.running, n))
-                s.may_await_restart |= 1u << n;
         EACH_PLACE(other, h->members)
             s.differ |= v->compares_states && !node->third_party && !is_behind(v, h, n) && !is_behind(v, h, other) &&
                         node->state_hash != h->nodes[other].state_hash;
@@ -142,15 +137,11 @@ static struct survey survey_of(const struct facts *f, const struct health_facts 
 
 static bool may_not_be_stuck(const struct health_facts *h, struct survey s) {
     uint32_t failing = s.absent | s.behind, gaining = s.behind & s.gaining & ~s.absent;
-    uint32_t waiting = failing & s.may_await_restart;
-    EACH_PLACE(n, waiting ? failing : 0)
-        if (!(h->nodes[n].group & h->members & ~(failing & s.running))) waiting |= 1u << n;
-
     if (s.differ) return false;
-    if (!s.in_order && !waiting) return !s.absent && gaining && s.lacks_leader;
+    if (!s.in_order) return !s.absent && gaining && s.lacks_leader;
     EACH_PLACE(n, leaders_among(h, s.behind))
         if (!h->nodes[n].third_party && !s.absent && gaining) return true;
-    return (failing || s.lacks_index) && !(failing & ~waiting & ~gaining);
+    return (failing || s.lacks_index) && !(failing & ~gaining);
 }
 
 static bool may_lead_shards(const struct facts *f, const struct health_facts *h) {
@@ -187,13 +178,14 @@ static struct range time_down(const struct facts *f, const struct health_facts *
 
 static struct range time_in_crash_loop(const struct facts *f) {
     struct range longest = NO_WAIT;
-    int exits[NODES_MAX] = {0};
+    int exits[NODES_MAX][2] = {};
     EACH_FACT(x, f->exits.exits) {
         const struct service *s = service_of_node(&f->application, x->node);
-        bool is_allowed = (s ? s->may_exit && x->status == 0 : f->exits.may_exit) || x->phase.stopping ||
-                          x->phase.leaving || x->place.is_expected;
+        bool is_allowed = (s ? (s->may_exit || s->restarts) && x->status == 0 : f->exits.may_exit) ||
+                          x->phase.stopping || x->phase.leaving || x->place.is_expected;
         if (is_allowed || x->of_child || x->phase.joining || x->time_ns <= f->recovery.healed_ns) continue;
-        if (++exits[x->node] >= 2) longest = range_max(longest, elapsed(f, f->recovery.healed_ns, x->time_ns));
+        if (++exits[x->node][x->program] >= 2)
+            longest = range_max(longest, elapsed(f, f->recovery.healed_ns, x->time_ns));
     }
     return longest;
 }
@@ -391,8 +383,7 @@ static void draw_defect(const struct drawn_facts *d, const struct system *s, str
                                    .leader = NODE_NONE,
                                    .group = node->group,
                                    .leaders = node->leaders,
-                                   .led_with = node->led_with,
-                                   .started_ns = node->started_ns};
+                                   .led_with = node->led_with};
     if (defect == EXITED) {
         node->exited = true;
         node->exited_ns = now_ns + drawn_ns(d, limit_s);
@@ -437,8 +428,7 @@ static bool draw_health(const struct drawn_facts *d, const struct system *s, str
                                           .has_index = s->has_indices,
                                           .had_index = s->has_indices,
                                           .applied_index = index + 10 * group,
-                                          .last_index = index,
-                                          .started_ns = drawn_ns(d, 10)};
+                                          .last_index = index};
     }
     for (int left = draw_between(d->r, h == &d->facts->recovery.health ? -2 : 0, 3); left > 0; left--) {
         uint8_t n = drawn_node(d);
@@ -551,6 +541,7 @@ static void draw_exits(const struct drawn_facts *d, const struct system *s, stru
         struct node_exit x = {
             .time_ns = now_ns += drawn_ns(d, 3), .status = 1, .text = history_intern(d->history, "exit")};
         x.node = drawn_node(d);
+        x.program = one_in(d->r, 5);
         x.phase.starting = one_in(d->r, 4);
         x.phase.stopping = one_in(d->r, 10);
         x.phase.leaving = one_in(d->r, 10);

@@ -19,10 +19,13 @@ struct upkeep {
     struct task {
         const char *name; /* NULL if the slot is free */
         uint8_t node;
-        bool counted; /* as an effect, because it still ran when its fault ended */
-        size_t run;   /* its index in world.tasks */
+        bool is_interrupted; /* its node has gone down */
+        size_t run;          /* its index in world.tasks */
     } tasks[TASKS_MAX];
-    struct fault_evidence (*counts)[NODES_MAX]; /* by task of the file; `affected` lacks the tasks that still run */
+    struct task_counts { /* for each task of the file */
+        struct fault_evidence of_node[NODES_MAX];
+        bool has_succeeded;
+    } *counts;
 };
 
 struct step_probes {
@@ -57,15 +60,12 @@ static inline struct target_file_nodes *nodes_of(const struct cluster *c) {
     return c->driver_state;
 }
 
-static inline uint64_t run_time_ns(const struct cluster *c, uint64_t host_ns) {
-    return c->start_ns && host_ns > c->start_ns ? host_ns - c->start_ns : 0;
-}
-
 /* nodes.c. Returns the program that a command starts. `folder` is the node's. */
 struct host_program program_of_command(const struct third_party_command *command, const char *folder,
                                        const struct container_image *image);
 
-/* client_incidents.c. Adds to the world's activity. */
+/* client_incidents.c. Both add to the world's activity. The first fails if the client program cannot start. */
+int client_incidents_check_start(struct cluster *c, struct error *e);
 void client_incidents_collect(struct cluster *c);
 
 /* states.c */
@@ -89,6 +89,7 @@ void step_probes_on_done(struct cluster *c, uint32_t slot, enum third_party_stat
 
 /* upkeep.c */
 void upkeep_open(struct cluster *c, uint32_t first_slot);
+void upkeep_on_node_stopped(struct cluster *c, uint8_t node);
 void upkeep_on_run_end(struct cluster *c);
 int upkeep_start(struct cluster *c, const struct fault_spec *spec, struct error *e);
 struct fault_evidence upkeep_count(const struct cluster *c, const char *name, uint8_t node, bool at_end);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/cluster/service_sets.h"
+#include "targets/runtime/client_events.h"
 
 static_assert(THIRD_PARTY_PROGRAMS_MAX < PROGRAMS_MAX && THIRD_PARTY_NAME_MAX <= PROGRAM_NAME_MAX, "programs must fit");
 
@@ -216,6 +217,7 @@ static int start_node(struct cluster *c, uint8_t node, uint8_t program, struct e
 
 static void on_stopped(struct cluster *c, uint8_t node) {
     tests_on_node_stopped(c, node);
+    upkeep_on_node_stopped(c, node);
     if (world_identity(&c->world, node) != node) third_party_node_vacant(nodes_of(c)->pool, node);
 }
 
@@ -304,6 +306,14 @@ static void add_final_samples(struct cluster *c) {
     states_read_answers(c);
 }
 
+static int start_clients(struct cluster *c, struct error *e) {
+    return !cluster_clients_start(c) ? 0 : client_incidents_check_start(c, e) ? -1 : 1;
+}
+
+static bool finish_clients(struct cluster *c) {
+    return cluster_clients_look(c) && !third_party_awaits_client(nodes_of(c)->pool);
+}
+
 static void on_recovery(struct cluster *c) {
     third_party_recovery_begins(nodes_of(c)->pool, host_now_ns(c), c->start_ns + c->world.roster.recovered_by_ns);
 }
@@ -326,7 +336,8 @@ const struct driver target_file_driver = {.open_host = open_host,
                                           .count_upkeep = upkeep_count,
                                           .start_probe = step_probes_start,
                                           .take_probe = step_probes_take,
-                                          .start_clients = cluster_clients_start,
+                                          .start_clients = start_clients,
+                                          .finish_clients = finish_clients,
                                           .submit = cluster_clients_submit,
                                           .call = submit_call,
                                           .abandon = abandon_call,

@@ -1,5 +1,8 @@
 /* Runs the tasks of a target file's `upkeep`, such as a compaction. A task may fail, as it may for an operator. The
- * run's log says how each one has ended, and the detail of its fault has its result. */
+ * run's log says how each one has ended, and the detail of its fault has its result.
+ *
+ * A task has had an effect if it has succeeded, or if its node went down while it ran, as at a failpoint. An unknown
+ * outcome alone shows nothing: the task may have failed before it did anything. */
 #include "harness/worlds/cluster/target_file/internal.h"
 
 #include "base/secrets.h"
@@ -16,10 +19,10 @@ void upkeep_open(struct cluster *c, uint32_t first_slot) {
 }
 
 /* The row after the last task stays empty. It is that of a name which the file lacks. */
-static struct fault_evidence *counts_of(const struct cluster *c, const char *name, uint8_t node) {
+static struct task_counts *counts_of(const struct cluster *c, const char *name) {
     size_t i = 0;
     while (target_task(c->target, i) && strcmp(target_task(c->target, i), name) != 0) i++;
-    return &nodes_of(c)->upkeep.counts[i][node];
+    return &nodes_of(c)->upkeep.counts[i];
 }
 
 /* Returns the file's own copy of the name, or NULL with e set. */
@@ -55,7 +58,7 @@ static void start_task(struct cluster *c, const char *name, const char *argument
 
     uint32_t unused = 0;
     while (unused < TASKS_MAX && u->tasks[unused].name) unused++;
-    counts_of(c, name, node)->offered++;
+    counts_of(c, name)->of_node[node].offered++;
     if (!c->node[node].runs || unused == TASKS_MAX) {
         const char *why = c->node[node].runs ? "too many tasks are running" : "the node is down";
         world_no_effect(&c->world, node, name, why);
@@ -77,14 +80,12 @@ int upkeep_start(struct cluster *c, const struct fault_spec *spec, struct error 
 }
 
 struct fault_evidence upkeep_count(const struct cluster *c, const char *name, uint8_t node, bool at_end) {
+    return counts_of(c, name)->of_node[node];
+}
+
+void upkeep_on_node_stopped(struct cluster *c, uint8_t node) {
     struct upkeep *u = &nodes_of(c)->upkeep;
-    struct fault_evidence counts = *counts_of(c, name, node);
-    for (struct task *t = u->tasks; at_end && t < u->tasks + TASKS_MAX; t++) {
-        if (!t->name || t->node != node || strcmp(t->name, name) != 0) continue;
-        t->counted = true;
-        counts.affected++;
-    }
-    return counts;
+    for (struct task *t = u->tasks; t < u->tasks + TASKS_MAX; t++) t->is_interrupted |= t->name && t->node == node;
 }
 
 static void warn_of_unfinished_task(struct cluster *c) {
@@ -116,14 +117,27 @@ static void record_result(struct cluster *c, struct task_run *run, struct bytes 
     free(detail);
 }
 
+/* The effects of a fault are counted when it ends, so a task that outlasts it adds its own. */
+static void count_effect(struct cluster *c, struct task task) {
+    struct history *h = c->world.caller.history;
+    struct fault_record *fault = &h->faults[c->world.tasks.list[task.run].fault];
+    bool has_ended = fault->end_ns != UINT64_MAX;
+    counts_of(c, task.name)->of_node[task.node].affected += !has_ended;
+    fault->affected += has_ended;
+    h->faults_revised |= has_ended;
+}
+
 /* A task that succeeds has a `reason` only if harrow could not keep its result. */
 void upkeep_on_done(struct cluster *c, uint32_t slot, enum third_party_status status,
                     const struct third_party_value *result, const char *reason, enum error_kind kind) {
     struct upkeep *u = &nodes_of(c)->upkeep;
+    if (status == THIRD_PARTY_INFO) node_still_runs(c, u->tasks[slot - u->first_slot].node); /* notices its exit */
     struct task task = u->tasks[slot - u->first_slot];
     bool failed = status == THIRD_PARTY_FAIL || status == THIRD_PARTY_REFUSED;
     u->tasks[slot - u->first_slot].name = NULL;
-    counts_of(c, task.name, task.node)->affected += !failed;
+    counts_of(c, task.name)->has_succeeded |= status == THIRD_PARTY_OK;
+    bool has_effect = status == THIRD_PARTY_OK || (!failed && task.is_interrupted);
+    if (has_effect) count_effect(c, task);
 
     struct task_run *run = &c->world.tasks.list[task.run];
     end_run(c, run,
@@ -136,12 +150,12 @@ void upkeep_on_done(struct cluster *c, uint32_t slot, enum third_party_status st
         world_note_printf(&c->world, NOTE_DROPPED_TASK_RESULT, "harrow left out a result of the task %s: %s", task.name,
                           reason);
 
-    if (failed)
-        world_no_effect(&c->world, task.node, task.name, reason);
-    else if (status == THIRD_PARTY_OK)
+    if (status == THIRD_PARTY_OK)
         world_log(&c->world, task.node, "%s is done", task.name);
-    else
+    else if (has_effect)
         world_log(&c->world, task.node, "%s may not be done: %s", task.name, reason);
-    if (status != THIRD_PARTY_OK && (task.counted || !failed)) warn_of_unfinished_task(c);
+    else
+        world_no_effect(&c->world, task.node, task.name, reason);
+    if (status == THIRD_PARTY_INFO) warn_of_unfinished_task(c);
     if (status != THIRD_PARTY_OK && kind == ERROR_TARGET_FILE) world_note(&c->world, NOTE_BROKEN_UPKEEP);
 }

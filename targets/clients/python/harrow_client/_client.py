@@ -58,7 +58,7 @@ def serve(handlers: Mapping[str, Handler]) -> None:
     """Calls the function for each request, and returns when the run is over.
 
     The calls run concurrently in threads. Functions with `async def` share one event loop. An exception that a function
-    does not handle is an unknown outcome.
+    does not handle is an unknown outcome. A failed assertion or a runtime error, such as a KeyError, fails the run.
     """
     if not stat.S_ISSOCK(os.fstat(0).st_mode):
         sys.exit("harrow must start this program, from a target file whose `client` returns shared = true")
@@ -119,9 +119,12 @@ class _Server:
                 print(error.code, file=sys.stderr)
             os._exit(error.code if isinstance(error.code, int) else int(error.code is not None))
         except BaseException as error:
-            sys.excepthook(type(error), error, error.__traceback__)
+            import traceback  # only here, because most runs never need it
+
+            stack = "".join(traceback.format_exception(error)).encode(errors="replace").decode()
+            sys.stderr.write(stack)
             text = _one_line(f"{type(error).__name__}: {error}")
-            return encode({**head, "type": "info", "error": text, "exception": True})
+            return encode({**head, "type": "info", "error": text, "exception": True, "stack": stack})
 
     def wait_for(self, outcome: Awaitable[Outcome]) -> Outcome:
         import asyncio  # only here, because importing it takes longer than starting Python

@@ -9,6 +9,8 @@ import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.OutputStream;
 import java.io.PrintStream;
+import java.io.PrintWriter;
+import java.io.StringWriter;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -79,20 +81,24 @@ public final class Harrow {
         Object id = fields.get("id");
         String f = (String)fields.get("f");
         Handler handler = handlers.get(f);
-        if (handler == null) return flagged(id, Outcome.fail("no function for '" + f + "'"), "unsupported");
+        if (handler == null) {
+            return encode(id, Outcome.fail("no function for '" + f + "'"), Map.of("unsupported", true));
+        }
         try {
             Outcome outcome = handler.handle(request(fields));
             if (outcome == null) throw new IllegalStateException("the function for '" + f + "' returned null");
             return Json.encode(outcome.toAnswer(id));
         } catch (Throwable e) { // also an Error, because each request needs an answer
-            e.printStackTrace();
-            return flagged(id, Outcome.unknown(e), "exception");
+            StringWriter stack = new StringWriter();
+            e.printStackTrace(new PrintWriter(stack));
+            System.err.print(stack);
+            return encode(id, Outcome.unknown(e), Map.of("exception", true, "stack", stack.toString()));
         }
     }
 
-    private static byte[] flagged(Object id, Outcome outcome, String flag) {
+    private static byte[] encode(Object id, Outcome outcome, Map<String, Object> more) {
         Map<String, Object> answer = outcome.toAnswer(id);
-        answer.put(flag, true);
+        answer.putAll(more);
         return Json.encode(answer);
     }
 
