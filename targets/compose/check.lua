@@ -3,6 +3,8 @@ local core = ...
 local findings = core.module "targets/translation/findings"
 local yaml = core.module "base/lua/reader"
 
+local LIST = getmetatable(json.decode "[]")
+
 local function fill(field, value)
   if value == json.null then return field end
   field.given, field.decoded = true, value
@@ -10,7 +12,7 @@ local function fill(field, value)
     field.type, field.value = "text", tostring(value)
     return field
   end
-  field.type = getmetatable(value) and "list" or "map" -- json.decode marks lists
+  field.type = getmetatable(value) == LIST and "list" or "map"
   for key, item in pairs(value) do field:add(fill(yaml.new_field(field, key), item)) end
   return field
 end
