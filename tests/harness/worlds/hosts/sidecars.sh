@@ -77,7 +77,7 @@ expect_valid "$world: a pod with a sidecar survives the faults"
 visits=$(printf '%s is the same, locked, with IPC\\|' /memory /dev/shm /disk)'state R, 0 servers\|'
 all='finds /dev/shm/old /disk/old /memory/old'
 starts() { # the pattern of a log after the faults: what comes before each start, the container, what comes after it
-    for found in '1 finds' "1 $all" '1 finds /disk/old' '101 finds'; do
+    for found in '1 finds' "1 $all" '101 finds /disk/old' '102 finds'; do
         printf '%s' "$1$2 on web-0 10.77.0.$found\|$3"
     done
 }
