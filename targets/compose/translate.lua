@@ -246,7 +246,7 @@ for _, service in pairs(services) do
 end
 findings.stop_if_refused()
 
-file.secrets = target_text.with_secrets(file, secrets)
+target_text.add_secrets(file, secrets)
 file.doc = file.doc or "the services of a Compose file"
 if file.uses_names == nil then file.uses_names = true end
 file.start_limit = file.start_limit or math.min(start_limit, START_LIMIT_MAX)

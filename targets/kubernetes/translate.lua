@@ -224,7 +224,7 @@ findings.stop_if_refused()
 -- The user has named a shipped target to get its client.
 if #with_target == 1 and with_target[1].serves == nil then with_target[1].serves = true end
 
-file.secrets = target_text.with_secrets(file, sources.all_secrets())
+target_text.add_secrets(file, sources.all_secrets())
 file.doc, file.without = file.doc or "the workloads of Kubernetes manifests", nil
 if file.uses_names == nil then file.uses_names = true end
 file.warnings = findings.warnings()

@@ -26,14 +26,15 @@ function target_text.shorten(name, taken)
   return short
 end
 
--- Returns the field `secrets`: those that the user has given in x-harrow, those that the translation has found, and the
--- passwords in the variables of the services.
-function target_text.with_secrets(file, found)
+-- Completes the field `secrets`, which has those that the user has given in x-harrow, with those that the translation
+-- has found and with the passwords in the variables of the services.
+function target_text.add_secrets(file, found)
   local given = file.secrets
-  if given ~= nil and type(given) ~= "table" then return given end -- the target file's reader refuses it
+  if given ~= nil and type(given) ~= "table" then return end -- the target file's reader refuses it
   for key, value in pairs(given or {}) do found[found[key] and "x-harrow/" .. key or key] = value end
-  core.module "targets/translation/passwords" (file.services, found)
-  return next(found) and found
+  file.secrets = next(found) and found
+  local warning = core.module "targets/runtime/services/passwords" (file, core.can_mask)
+  if warning then findings.note("%s", warning) end
 end
 
 -- Since its keys are quoted, harrow finds no line for an error in a field. That would be a line of this text, and not

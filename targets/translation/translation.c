@@ -15,8 +15,8 @@
 #include "base/lua/schema.h"
 #include "base/lua/yaml.h"
 #include "base/program_output.h"
-#include "base/secrets.h"
 #include "targets/image/image.h"
+#include "targets/runtime/schema/secrets_field.h"
 #include "targets/runtime/target_file.h"
 
 #define INPUT_BYTES_MAX ((size_t)YAML_MIB_MAX << 20)
@@ -129,14 +129,6 @@ static int load_image(lua_State *L) {
     return 3;
 }
 
-/* core.can_mask(value) returns whether the value is long and rare enough to be a secret. */
-static int can_mask(lua_State *L) {
-    size_t size;
-    const char *value = luaL_checklstring(L, 1, &size);
-    lua_pushboolean(L, secret_coverage_of(bytes_of(value, size)) != SECRET_NOT_MASKED);
-    return 1;
-}
-
 /* core.module(name) runs the Lua file NAME.lua of the tree once, and returns its result. The upvalue is `core`. */
 static int load_module(lua_State *L) {
     const char *chunk = lua_pushfstring(L, "=%s.lua", luaL_checkstring(L, 1));
@@ -151,11 +143,11 @@ static int load_module(lua_State *L) {
 }
 
 static void push_core(lua_State *L, const char *path) {
-    static const luaL_Reg functions[] = {{"run", run_program},         {"read", read_file},
-                                         {"file_type", file_type},     {"list", list_directory},
-                                         {"yaml_events", yaml_events}, {"image", load_image},
-                                         {"can_mask", can_mask},       {"did_you_mean", yaml_did_you_mean},
-                                         {"module", load_module},      {NULL, NULL}};
+    static const luaL_Reg functions[] = {{"run", run_program},           {"read", read_file},
+                                         {"file_type", file_type},       {"list", list_directory},
+                                         {"yaml_events", yaml_events},   {"image", load_image},
+                                         {"can_mask", can_mask_for_lua}, {"did_you_mean", yaml_did_you_mean},
+                                         {"module", load_module},        {NULL, NULL}};
     char *copy = xstrdup(path);
     lua_newtable(L);
     lua_pushvalue(L, -1);

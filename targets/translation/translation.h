@@ -3,7 +3,6 @@
  *
  *   formats.lua      chooses the translation: ../compose/ or ../kubernetes/
  *   findings.lua     collects what a translation refuses and ignores
- *   passwords.lua    finds the secrets in plain variables
  *   target_text.lua  writes the target file */
 #pragma once
 

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/resources.h"
+#include "base/secrets.h"
 
 #define TIMER_ID_BITS 32
 
@@ -372,6 +373,7 @@ struct world *cluster_new_with(const struct world_config *config, struct world_c
                                const struct target *target, const struct driver *driver, struct error *e) {
     struct cluster *c = xcalloc(1, sizeof *c);
     c->world = (struct world){.ops = &cluster_ops, .caller = caller};
+    c->world.discards_disks = secrets_exist(); /* if the cluster does not start, the run cannot say so */
     world_begin(&c->world, config);
     c->world.partial_order = target->partial_order;
     c->world.several_leaders = target->several_leaders;

@@ -15,6 +15,9 @@ return {
     return { argv = server(cluster.here, node.address) } -- EDIT
   end,
 
+  -- If you give a password to the server or to the client, list it. harrow then keeps it out of the results.
+  secrets = {},
+
   -- One copy of the program serves all clients. It does not inherit your environment; return `env` if it needs one.
   client = function(cluster)
     return { argv = client(cluster.here), shared = true }

@@ -3,9 +3,12 @@
 
 #include <stdlib.h>
 
+#include "base/embedded.h"
 #include "base/file.h"
 #include "base/secrets.h"
+#include "targets/runtime/schema/secrets_field.h"
 
+#define PASSWORDS_FILE "targets/runtime/services/passwords.lua"
 #define FILE_BYTES_MAX (512u << 10) /* as for manifests */
 
 /*| @term masking [applications/compose-files]
@@ -81,6 +84,25 @@ static void warn(lua_State *L, const char *warning, char **names, size_t count) 
     target_warn(L, lua_pushfstring(L, "%s: ", state_of(L)->target->file_name), buffer_text(&text));
     lua_pop(L, 1);
     buffer_free(&text);
+}
+
+int can_mask_for_lua(lua_State *L) {
+    size_t size;
+    const char *value = luaL_checklstring(L, 1, &size);
+    lua_pushboolean(L, secret_coverage_of(bytes_of(value, size)) != SECRET_NOT_MASKED);
+    return 1;
+}
+
+void secrets_add_passwords(lua_State *L) {
+    const struct embedded_file *code = embedded_find(PASSWORDS_FILE);
+    if (luaL_loadbufferx(L, code->text, code->size, "=" PASSWORDS_FILE, "t") != LUA_OK) lua_error(L);
+    lua_call(L, 0, 1);
+    lua_pushvalue(L, -2);
+    lua_pushcfunction(L, can_mask_for_lua);
+    lua_call(L, 2, 1);
+    const char *warning = lua_tostring(L, -1), *place = lua_pushfstring(L, "%s: ", state_of(L)->target->file_name);
+    if (warning) target_warn(L, place, warning);
+    lua_pop(L, 2);
 }
 
 void secrets_read(const struct schema_reader *r, void *target) {

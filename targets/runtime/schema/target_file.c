@@ -7,6 +7,7 @@
 #include "base/extensions.h"
 #include "base/file.h"
 #include "base/lua/bundle.h"
+#include "targets/runtime/schema/secrets_field.h"
 
 #define DEFAULT_START_LIMIT_NS (60 * NS_PER_S)
 
@@ -679,6 +680,7 @@ static int read_target(lua_State *L) {
     struct third_party_target *t = lua_touserdata(L, 1);
     struct schema_reader r = {L, &t->memory, report_in_file};
     state_push_file(L);
+    if (!is_translated(t->file_name)) secrets_add_passwords(L); /* a translation has done so */
     target_fields_read(&r, t);
     services_read(L, t);
     routes_read(&r, t);

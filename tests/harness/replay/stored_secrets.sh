@@ -5,6 +5,7 @@
 # Tier: ci kubernetes
 # Tier: ci compose
 # Tier: ci scenario
+# Tier: ci target_file
 # Tier: ci real-time disks
 # shellcheck disable=SC2016,SC2317
 # shellcheck source=tests/program.bash
@@ -199,6 +200,18 @@ disks() {
     run run s.lua --target m.yaml --seed 1 --out replayed
     run replay last --out replayed --keep-disks
     expect "a replay saves them on request" grep -rq quince-one replayed/*/web/disk
+    keep run s.lua --target start.yaml --seed 1 --out results
+    keep replay last --out results
+    expect_none "the replay of a failed start saves none" "$(files_with_secrets)"
+}
+
+target_file() {
+    echo 'return { doc = "an application", tests = false, services = { web = { ready = function() return true end,
+      env = { DB_PASSWORD = "quince-one" },
+      command = { "sh", "-c", "sleep 0.5; echo $DB_PASSWORD; exit 1" } } } }' >t.lua
+    failing_suite s.lua ./t.lua
+    expect_same_replay "the run replays"
+    expect_none "no file of the results has the variable of a service" "$(files_with_secrets)"
 }
 
 "$1"

@@ -1,9 +1,7 @@
--- Finds the passwords that a Compose file or manifests have in plain variables and in URLs.
-local core = ...
-local findings = core.module "targets/translation/findings"
+-- Finds the passwords that the services of a target file have in plain variables and in URLs.
 
 --| @term secret-variables [applications/compose-files]
---| Which variables of a Compose file or of a pod count as [secrets](runs.md#secrets).
+--| Which variables of a service count as [secrets](runs.md#secrets), in a Compose file, a pod or a target file.
 --|
 --| A variable is a secret if its name ends in `PASSWORD`, `PASSWD`, `PASSPHRASE`, `SECRET`, `TOKEN`, `APIKEY` or
 --| `CREDENTIALS`, or if its last word is `KEY`, `KEY_BASE`, `PASS` or `PWD`. Case does not matter. The password in a
@@ -18,7 +16,8 @@ local findings = core.module "targets/translation/findings"
 --| - the name of a service, a user or a database, or of a column as in `SORT_KEY` and `PARTITION_KEY`
 --| - the path of a file, such as `/certs/server.key`
 --|
---| To mask any other value, list it in `secrets` of `x-harrow`.
+--| harrow does not see what a function returns, such as `node` or `client`. To mask that or any other value, list it
+--| in `secrets` of the target file or of `x-harrow`.
 local ENDINGS = { "PASSWORD", "PASSWD", "PASSPHRASE", "SECRET", "TOKEN", "APIKEY", "CREDENTIALS", "%f[%w]KEY",
   "%f[%w]KEY_BASE", "%f[%w]PASS", "_PWD" }
 local PUBLIC_ENDINGS = { "USER", "USERNAME", "%f[%w]DB", "DATABASE", "DB_NAME", "SORT_KEY", "PARTITION_KEY",
@@ -34,10 +33,13 @@ local function has_ending(name, endings)
 end
 
 -- Calls visit(key, text, is_variable) for each string. An item of a list has the key of the list.
+local visiting = {} -- a table may contain itself
 local function each_string(value, key, parent, visit)
   if type(value) == "string" then visit(key, value, parent == "env") end
-  if type(value) ~= "table" then return end
+  if type(value) ~= "table" or visiting[value] then return end
+  visiting[value] = true
   for inner, item in pairs(value) do each_string(item, type(inner) == "string" and inner or key, key, visit) end
+  visiting[value] = nil
 end
 
 -- A program or a shell will replace it, as in postgres://shop:$PASSWORD@db.
@@ -71,7 +73,7 @@ local function public_values(services)
   local public = {}
   for word in DEFAULTS:gmatch("%S+") do public[word] = true end
   for name, service in pairs(services) do
-    public[name:lower()] = true
+    public[tostring(name):lower()] = true
     each_string(service, "", "", function(key, text, is_variable)
       if is_variable and has_ending(key, PUBLIC_ENDINGS) then public[text:lower()] = true end
     end)
@@ -81,19 +83,23 @@ end
 
 local function is_path(text) return text:find("^%.*/[%w_./-]+%.%a+$") or text:find("^/run/") end
 
--- Adds the passwords of the services to `secrets`, by SERVICE/VARIABLE. A value that is there already keeps its name.
-return function(services, secrets)
-  local public, known, unmasked = public_values(services), { [""] = true }, {}
-  for _, value in pairs(secrets) do known[value] = true end
+-- Adds the passwords to the file's `secrets`, by SERVICE/VARIABLE. Returns a warning, if some cannot be masked.
+return function(file, can_mask)
+  local services, given = file.services, file.secrets or {}
+  if type(services) ~= "table" or type(given) ~= "table" then return end -- the file's reader refuses it
+  local public, secrets, known, unmasked = public_values(services), {}, { [""] = true }, {}
+  for name, value in pairs(given) do secrets[name], known[value] = value, true end
+
+  -- A value that is there already keeps its name.
   local function add(label, value)
     if known[value] then return end
-    if public[value:lower()] or is_path(value) or not core.can_mask(value) then
+    if public[value:lower()] or is_path(value) or not can_mask(value) then
       if not unmasked[label] then unmasked[#unmasked + 1], unmasked[label] = label, true end
       return
     end
     local name, number = label, 1
     while secrets[name] do number, name = number + 1, label .. "." .. number + 1 end
-    secrets[name], known[value] = value, true
+    secrets[name], known[value], file.secrets = value, true, secrets
   end
 
   -- Whole variables come first, since theirs are the better names.
@@ -110,8 +116,6 @@ return function(services, secrets)
       end
     end)
   end
-  if unmasked[1] then
-    findings.note("harrow does not mask these passwords, which are short, common, or names of something else: %s",
-      table.concat(unmasked, ", "))
-  end
+  return unmasked[1] and "harrow does not mask these passwords, which are short, common, or names of something else: "
+    .. table.concat(unmasked, ", ")
 end
