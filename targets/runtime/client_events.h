@@ -3,6 +3,8 @@
 
 #include "targets/runtime/target_file.h"
 
+#define TASK_TIMEOUT_NS (20 * NS_PER_S)
+
 struct client_request { /* what a program was asked */
     uint32_t client;    /* from 1 if it is an operation; otherwise 0 */
     uint32_t op;        /* as in struct third_party_call */

@@ -5,7 +5,7 @@
 # Tier: ci client
 # Tier: ci task
 # Tier: check others
-# shellcheck disable=SC2016 # the nodes' shells expand the variables
+# shellcheck disable=SC2016,SC2317 # the nodes' shells expand the variables; the argument names a function
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 can "the failures of programs" 'programs|fuse' || finish
@@ -39,6 +39,8 @@ declare -A scripts=(
     [assertion]='echo "app: log.c:63: append: Assertion \`count == 0'"'"' failed."; exit 134'
     [runtime-error]='echo "panic: runtime error: index out of range [3] with length 3"; exit 2'
     [dead-thread]='echo "Exception in thread \"pool-1\" java.lang.IllegalStateException: closed"'
+    [dead-worker]='echo "Exception in thread \"pool-1\" java.net.ConnectException: Connection refused"'
+    [dead-child]='printf "%s\n" "Process Process-1:" "Traceback (most recent call last):" "KeyError: 7"'
     [memory-error]='echo "panic: runtime error: invalid memory address or nil pointer dereference"; exit 2'
     [crash-loop]='rm /data/failed; exit 1'
 )
@@ -72,14 +74,14 @@ servers() {
     while read -r failure node other node_reached other_reached; do
         for kind in node container sidecar; do
             wanted=$other reached=$other_reached
-            [ $kind = node ] && wanted=$node reached=$node_reached
-            write_server $kind "$failure" "$later"
+            [ "$kind" = node ] && wanted=$node reached=$node_reached
+            write_server "$kind" "$failure" "$later"
             echo 'return { time = 3, settle = 3 }' >s.lua
             expect_result "$kind, $failure, no fault" "$wanted"
             write_errors other 0 2
             expect_result "$kind, $failure, a fault elsewhere" "$wanted"
 
-            write_server $kind "$failure" "$at_error"
+            write_server "$kind" "$failure" "$at_error"
             write_errors web 1 0.3
             expect_result "$kind, $failure, a failed write" "$reached"
         done
@@ -91,6 +93,8 @@ network-error  exits+logs      valid       valid           valid
 assertion      exits           exits       valid           valid
 runtime-error  exits+logs      exits+logs  valid           valid
 dead-thread    logs            logs        valid           valid
+dead-worker    logs            logs        valid           valid
+dead-child     logs            logs        valid           valid
 memory-error   exits+logs      exits+logs  logs            logs
 crash-loop     exits+recovers  recovers    exits+recovers  recovers
 END
@@ -134,13 +138,14 @@ network-error   valid            valid
 assertion       client_programs  client_programs
 nil-pointer     client_programs  client_programs
 dead-thread     client_programs  client_programs
-memory-error    client_programs  client_programs'
+dead-worker     client_programs  client_programs
+memory-error    client_programs  client_programs
+hang            client_programs  client_programs'
 
 client() {
     clients get '' <<END
 $table
 late-assertion  client_programs  client_programs
-hang            client_programs  client_programs
 END
     write_client "'none', 'get', 'anyway'"
     sed -i "s|'true'|'echo >/data/log'|" app.lua # a power loss needs a file

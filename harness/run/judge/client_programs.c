@@ -17,7 +17,7 @@
  *| There are two exceptions. In `setup`, `ready`, `status` and the membership calls, only a memory error counts. In
  *| a task that never succeeds, only a memory error or a failed assertion counts, because its arguments may be wrong.
  *|
- *| A hang is an operation that stays unanswered for its whole timeout, while nothing keeps it waiting. A shared
+ *| A hang is an operation or a task that stays unanswered for its whole timeout, while nothing keeps it waiting. A shared
  *| program has one more second. These may keep it waiting:
  *|
  *| - A fault that has reached the clients, a node that serves them, or a node that one of these uses. It counts until
@@ -68,9 +68,10 @@ static struct check_result describe_hang(const struct facts *f, const struct cli
                                          enum hang hang) {
     struct check_result out = check_result_new(
         "client_programs", hang == HANG_CERTAIN ? VERDICT_INVALID : VERDICT_UNKNOWN,
-        "%zu operation%s got no answer from the client program, although no fault kept %s waiting; the first is that "
-        "of client %u at %.1f s, which had a timeout of %.2g s and was still open after %.1f s",
-        count, plural(count), count == 1 ? "it" : "them", x->client, ns_to_seconds(x->from_ns),
+        "%zu operation%s got no answer from the client program, although no fault kept %s waiting; the first is "
+        "%s at %.1f s, which had a timeout of %.2g s and was still open after %.1f s",
+        count, plural(count), count == 1 ? "it" : "them",
+        x->client ? show("that of client %u", x->client).text : "a task", ns_to_seconds(x->from_ns),
         ns_to_seconds(x->time_ns - x->from_ns), ns_to_seconds(MAX(x->until_ns, x->time_ns) - x->from_ns));
     append_log(f, x, &out);
     if (out.verdict == VERDICT_UNKNOWN) {

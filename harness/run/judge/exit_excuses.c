@@ -6,17 +6,19 @@
  * during a long fault would pass. For example, a node may exit after a failed sync. It may not exit during
  * `disk.error` before any of its calls has failed. Nor may it die of SIGSEGV while it shuts down. */
 #include "harness/run/judge/disturbances.h"
+
+#include <sys/param.h>
+
 #include "harness/run/judge/slight.h"
 #include "harness/run/judge/unsupported_calls.h"
 #include "nemesis/process/crash.h"
 
 #define NOTICE_NS (5 * NS_PER_S) /* a node may take this long to notice a fault that has ended, and to shut down */
 
-static bool lost_power(const struct facts *f, uint8_t node, uint64_t from_ns, uint64_t to_ns) {
+static bool was_delivered(const struct facts *f, enum delivery_kind kind, uint8_t node, struct range ns) {
     for (size_t i = 0; i < f->exits.deliveries_count; i++) {
         const struct delivery *d = &f->exits.deliveries[i];
-        if (d->kind == DELIVERY_POWER_LOSS && d->node == node && from_ns <= d->first_ns && d->first_ns <= to_ns)
-            return true;
+        if (d->kind == kind && d->node == node && ns.least <= d->first_ns && d->first_ns <= ns.greatest) return true;
     }
     return false;
 }
@@ -65,10 +67,11 @@ struct incident { /* an exit or a failure */
     struct node_phase phase;
     const struct failure_place *place;
     enum incident_form {
-        PLAIN_EXIT, /* the program has reported no failure */
-        FATAL_EXIT, /* it has given up because of an error */
-        CRASH,      /* it has died of a signal, or one of its threads has ended with a panic or an exception */
-        BAD_LINE,   /* it has printed what its target file or its own assertion calls a failure */
+        PLAIN_EXIT,  /* the program has reported no failure */
+        FATAL_EXIT,  /* it has given up because of an error */
+        CRASH,       /* it has died of a signal, a panic or an exception */
+        DEAD_THREAD, /* only one of its threads or tasks has, so nothing restarts that */
+        BAD_LINE,    /* it has printed what its target file or its own assertion calls a failure */
     } form;
     bool of_child;
 };
@@ -99,7 +102,8 @@ static bool is_cause(const struct facts *f, const struct delivery *d, struct inc
     case DELIVERY_WRITE_ERROR:
     case DELIVERY_READ_ERROR: return recent || x.phase.starting;
     case DELIVERY_BAD_DATA: return true;
-    case DELIVERY_FALSE_SYNC: return lost_power(f, x.node, d->first_ns, x.time_ns);
+    case DELIVERY_FALSE_SYNC:
+        return was_delivered(f, DELIVERY_POWER_LOSS, x.node, (struct range){d->first_ns, x.time_ns});
     case DELIVERY_STALL: return any && recent && d->amount_ns > SLIGHT_STALL_NS;
     case DELIVERY_WRONG_CLOCK: return any && recent && d->amount_ns > SLIGHT_SKEW_NS;
     case DELIVERY_KILL:
@@ -136,7 +140,8 @@ static const char *find_disturbance(const struct facts *f, struct incident x) {
  * 4. A program may stop in any other way if harrow has asked it to, or if it has `may_exit`.
  * 5. Some programs are restarted by design: a service with a restart policy, and a client program. Such a program
  *    may exit plainly. It may give up instead of waiting for what it needs: while it starts, or at a network error.
- *    A fatal exit with any other message needs a disturbance that has reached the program. */
+ *    A fatal exit with any other message needs a disturbance that has reached the program. None of this holds for a
+ *    thread that dies in a program that goes on. */
 static const char *excuse(const struct facts *f, struct incident x) {
     if (unsupported_call_before(f, x.node, x.time_ns, x.place)) return UNSUPPORTED_CALL_EXCUSE;
     if (x.place->is_expected && (x.of_child || x.subject != SUBJECT_MEMORY)) return "may_crash";
@@ -151,7 +156,7 @@ static const char *excuse(const struct facts *f, struct incident x) {
     if (x.phase.stopping) return "SIGTERM";
     if (service ? service->may_exit : !is_client && f->exits.may_exit) return "may_exit";
 
-    if (!is_client && !(service && service->restarts)) return NULL;
+    if (x.form == DEAD_THREAD || (!is_client && !(service && service->restarts))) return NULL;
     if (x.form == PLAIN_EXIT || x.phase.starting || x.phase.unproven) return "its restart policy";
     if (x.place->is_network_error) return "a network error";
     return x.form == FATAL_EXIT ? find_disturbance(f, x) : NULL;
@@ -179,12 +184,23 @@ const char *exit_excuse(const struct facts *f, const struct node_exit *x) {
         f, (struct incident){x->time_ns, x->node, x->subject, x->phase, &x->place, form_of_exit(x), x->of_child});
 }
 
+/* Whether the process that has logged a failure ends with it. harrow may notice the exit before the line. */
+static bool ends_process(const struct facts *f, const struct node_failure *x) {
+    uint64_t from_ns = x->time_ns - MIN(x->time_ns, NS_PER_S), to_ns = x->time_ns + NOTICE_NS;
+    for (size_t i = 0; i < f->exits.exits_count; i++) {
+        const struct node_exit *exit = &f->exits.exits[i];
+        if (exit->node == x->node && from_ns <= exit->time_ns && exit->time_ns <= to_ns) return true;
+    }
+    return was_delivered(f, DELIVERY_KILL, x->node, (struct range){x->time_ns, x->time_ns + NS_PER_S}) ||
+           was_delivered(f, DELIVERY_POWER_LOSS, x->node, (struct range){x->time_ns, x->time_ns + NS_PER_S});
+}
+
 /* Some systems assert that their disk never fails. Any other assertion is about the system's own state, which must
  * survive all faults. */
 const char *failure_excuse(const struct facts *f, const struct node_failure *x) {
     if (x->kind == FAILURE_ASSERTION && x->subject != SUBJECT_IO) return NULL;
-    return excuse(f, (struct incident){x->time_ns, x->node, x->subject, x->phase, &x->place,
-                                       x->kind == FAILURE_PANIC ? CRASH : BAD_LINE});
+    enum incident_form form = x->kind != FAILURE_PANIC ? BAD_LINE : ends_process(f, x) ? CRASH : DEAD_THREAD;
+    return excuse(f, (struct incident){x->time_ns, x->node, x->subject, x->phase, &x->place, form});
 }
 
 /* A client program has no other way to leave a request whose outcome is unknown, such as one that blocks, than to
@@ -193,7 +209,8 @@ const char *failure_excuse(const struct facts *f, const struct node_failure *x) 
 const char *client_excuse(const struct facts *f, const struct client_incident *x) {
     assert(!x->is_overdue);
     bool has_error_status = x->status && x->status < SHELL_SIGNAL_BASE;
-    enum incident_form form = x->goes_on || x->crash_signal           ? CRASH
+    enum incident_form form = x->goes_on                              ? DEAD_THREAD
+                              : x->crash_signal                       ? CRASH
                               : has_error_status && !x->after_unknown ? FATAL_EXIT
                                                                       : PLAIN_EXIT;
     enum failure_subject subject = x->is_memory_error    ? SUBJECT_MEMORY

@@ -197,14 +197,21 @@ static void judge_doubtful_jobs(struct judgement *j) {
     add_result(j, unproven, out);
 }
 
+static bool went_down_since(const struct facts *f, uint8_t node, uint64_t time_ns) {
+    for (size_t i = 0; i < f->service.roles_count; i++) {
+        const struct role_span *s = &f->service.roles[i];
+        if (s->node == node && s->role == ROLE_DOWN && s->to_ns > time_ns) return true;
+    }
+    return false;
+}
+
 /* Some systems stop working after a failed write, where others exit, and wait for an operator to restart them. Only the
  * target file can say that this is by design. */
 static void advise_on_failed_writes(const struct facts *f, struct check_result *out) {
     for (size_t i = 0; i < f->exits.deliveries_count && f->setup.target.has_file; i++) {
         const struct delivery *d = &f->exits.deliveries[i];
         if (d->kind != DELIVERY_WRITE_ERROR || !(out->nodes >> d->node & 1)) continue;
-        uint32_t crashes;
-        if (f->recovery.health.nodes[d->node].exited || end_of_crash_loop(f, d->node, &crashes)) continue;
+        if (went_down_since(f, d->node, d->last_ns)) continue; /* then a restart has not helped */
         detail_append(out,
                       ". %s has had a failed write; if it then needs a restart by design, write "
                       "waits_for_restart = true in the target file",

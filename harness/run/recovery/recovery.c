@@ -5,6 +5,7 @@
 
 #include "harness/run/judge/hangs.h"
 #include "harness/run/judge/recovery.h"
+#include "targets/runtime/client_events.h"
 
 #define LONG_WAIT_NS (3 * NS_PER_S) /* most waits are shorter, so most runs are checked only once */
 #define SEARCHES_MAX 2u             /* of the history during the waits: before the final reads, and after them */
@@ -210,7 +211,8 @@ static void finish_last_calls(struct runner *r) {
  * long enough after the faults (judge/hangs.c), so harrow waits and sees. In real time, `settle` limits the wait. */
 static void finish_clients(struct runner *r) {
     if (!r->target->has_client_program || r->recovery->gave_up) return;
-    uint64_t wait_ns = hang_wait_ns(r->history->faults_count ? now_ns(r) : 0, r->scenario->world.op_timeout_ns);
+    uint64_t timeout_ns = MAX(r->scenario->world.op_timeout_ns, r->world->tasks.count ? TASK_TIMEOUT_NS : 0);
+    uint64_t wait_ns = hang_wait_ns(r->history->faults_count ? now_ns(r) : 0, timeout_ns);
     uint64_t until_ns = now_ns(r) + (r->world->real_time ? MIN(wait_ns, r->scenario->settle_ns) : wait_ns);
     while (!runner_stopped(r) && !r->world->ops->finish_clients(r->world) && now_ns(r) < until_ns)
         loop_run(r, NULL, now_ns(r) + OPEN_READS_POLL_NS, false);

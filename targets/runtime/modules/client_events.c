@@ -23,8 +23,13 @@ void client_event_add(struct third_party_pool *p, struct client_event event) {
 struct client_request client_request_of(const struct state *s) {
     if (s->route) return (struct client_request){s->client, s->call->op, (uint8_t)s->call->node};
     for (uint32_t i = 0; s->call && s->call->is_upkeep && third_party_task(s->target, i); i++)
-        if (strcmp(third_party_task(s->target, i), s->call->f) == 0) return (struct client_request){.task = i + 1};
+        if (strcmp(third_party_task(s->target, i), s->call->f) == 0)
+            return (struct client_request){.node = (uint8_t)s->call->node, .task = i + 1};
     return (struct client_request){};
+}
+
+bool client_request_is_judged(struct client_request request) {
+    return request.client || request.task;
 }
 
 void client_exception_add(struct third_party_pool *p, struct client_request request, struct bytes answer) {
@@ -121,7 +126,7 @@ int client_report_overdue(lua_State *L) {
     const struct state *s = state_of(L);
     uint64_t now_ns = state_now(s), waited_ns = (uint64_t)(luaL_checknumber(L, 1) * (lua_Number)NS_PER_S);
     struct client_event event = {CLIENT_OVERDUE, now_ns - waited_ns, now_ns, now_ns, client_request_of(s)};
-    if (s->route) client_event_add(s->pool, event);
+    if (client_request_is_judged(event.request)) client_event_add(s->pool, event);
     return 0;
 }
 

@@ -23,7 +23,8 @@ int client_report_exception(lua_State *L); /* takes the line of the answer */
 
 /* process_module.c. Both take the ChildProcess of a client program. */
 int client_follow_output(lua_State *L);
-int client_report_exit(lua_State *L); /* also takes its status, was_ready and after_unknown */
+bool client_request_is_judged(struct client_request request); /* it is an operation or a task */
+int client_report_exit(lua_State *L);                         /* also takes its status, was_ready and after_unknown */
 
 /* shared_program.c */
 int shared_program_open(struct third_party_pool *p);   /* returns -1 and sets errno on failure */

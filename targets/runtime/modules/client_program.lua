@@ -6,6 +6,7 @@
 local file, seconds_left, mistake, with_inherited, runtime = ...
 
 local START_SECONDS = 30 -- a program that is not ready after this time is started again
+local PAUSE_SECONDS_MAX = 8 -- between two starts that fail. Each may take much CPU time
 local REJECTIONS_MAX = 3 -- the first wrong line makes the run unknown, and more starts would only take time
 local MARGIN = 0.9       -- a wait with a reason of its own ends early, or harrow would only record "timeout"
 local LOOK_SECONDS = 0.05 -- for an exit after the last answer
@@ -32,6 +33,7 @@ local encode, decode = json.encode, json.decode
 local owes_answer -- the program is in the middle of an operation, so it must not get another one
 local has_answered, last_id = false, 0
 local rejections, rejection = 0, nil
+local failed_starts, failed_start, start_after = 0, nil, 0 -- since it was last ready; why; when to try again
 
 local function stop()
   if program then program:close() end
@@ -116,14 +118,18 @@ end
 local function await_ready(cluster, timeout)
   if owes_answer or program and not is_ready and os.clock() > started_at + START_SECONDS then stop() end
   if rejections >= REJECTIONS_MAX then mistake(rejection) end
+  if failed_starts > 1 and not has_answered and os.clock() < start_after then return false, failed_start end
   if not program and not shared then start(cluster) end
   if is_ready then return true end
   local first, text, working = object_in(first_line(timeout))
   if working then return false, 'the client program has not yet printed {"type": "ready"}; ' .. FLUSH end
   if not first then
     stop()
+    failed_starts, failed_start = failed_starts + 1, text
+    start_after = os.clock() + math.min(2 ^ failed_starts / 8, PAUSE_SECONDS_MAX)
     return false, text
   end
+  failed_starts = 0
   if first.type ~= "ready" then reject(text, 'but its first line must be {"type": "ready"}') end
   if not has_answered then runtime.report_ready() end
   is_ready = not shared -- a shared program may be started again between two calls

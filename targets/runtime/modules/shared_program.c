@@ -87,7 +87,7 @@ static void wake(struct waiter *w, unsigned outcome, struct bytes text) {
 }
 
 static void report_if_overdue(struct shared_program *p, const struct unanswered *u, uint64_t grace_ns) {
-    if (u->request.client && now_of(p) >= u->deadline_ns + grace_ns)
+    if (client_request_is_judged(u->request) && now_of(p) >= u->deadline_ns + grace_ns)
         client_event_add(p->pool,
                          (struct client_event){CLIENT_OVERDUE, u->sent_ns, u->deadline_ns, now_of(p), u->request});
 }
@@ -322,7 +322,7 @@ bool third_party_awaits_client(struct third_party_pool *pool) {
     struct shared_program *p = pool->shared_program;
     bool awaits = false;
     pthread_mutex_lock(&p->lock);
-    for (size_t i = 0; i < p->unanswered_count; i++) awaits |= p->unanswered[i].request.client != 0;
+    for (size_t i = 0; i < p->unanswered_count; i++) awaits |= client_request_is_judged(p->unanswered[i].request);
     pthread_mutex_unlock(&p->lock);
     return awaits;
 }

@@ -469,9 +469,11 @@ local cut_requests = { "JSONDecodeError", "^UnicodeDecodeError", "^struct%.error
   "UnpicklingError", "^ValueError: not enough values", "^ValueError: invalid literal .*''$",
   "^ValueError: could not convert .*''$" }
 
+local in_thread = { "^Exception in thread ", "^Process %S+%-[%d:]+:" } -- the second is a child of multiprocessing
+
 local function is_lost_connection(first_line, report)
   if not report then return false end
-  if first_line:find("^Exception in thread ") then return matches_any(report.what, of_thread) end
+  if matches_any(first_line, in_thread) then return matches_any(report.what, of_thread) end
   if first_line:find(IN_HANDLER) and matches_any(report.message, cut_requests) then return true end
   return matches_any(first_line, swallowed)
     and (matches_any(report.what, of_task) or matches_any(report.message, network_errors))
@@ -483,7 +485,8 @@ local function name_failure(text)
     { read_assertion, read_java, read_rejection, read_go, read_rust, read_sanitizer, read_python })
   report = report or matches_any(lines[2], { "^    at " }) and read_node(lines, 1, lines[1])
   local is_swallowed = matches_any(lines[1], swallowed)
-  for at = 2, math.min(#lines, is_swallowed and CONTEXT_LINES_MAX or lines[1]:find("^Exception ") and 4 or 0) do
+  local is_heading = lines[1]:find("^Exception ") or matches_any(lines[1], in_thread)
+  for at = 2, math.min(#lines, is_swallowed and CONTEXT_LINES_MAX or is_heading and 4 or 0) do
     report = report or read_report(lines, at, { read_python, is_swallowed and read_java or nil })
   end
   if not report then
@@ -569,7 +572,7 @@ end
 
 -- In Python and Java, a process outlives an exception in any thread but its main one, and in any task.
 local function ends_only_thread(failure)
-  return failure:find("^Exception in thread ") and not failure:find('^Exception in thread "main"')
+  return matches_any(failure, in_thread) and not failure:find('^Exception in thread "main"')
     or matches_any(failure:match("[^\n]*"), swallowed)
 end
 

@@ -14,6 +14,7 @@ static const char *const default_failures[] = {
     "^thread '.*panicked at ",                 /* Rust */
     "^Exception in thread ",                   /* Python and Java */
     "^Exception ignored in thread started by", /* Python's module _thread */
+    "^Process %S+%-[%d:]+:$",                  /* its module multiprocessing */
     "==%d+== ?%u+: %a+Sanitizer",              /* AddressSanitizer and its relatives */
     "WARNING: ThreadSanitizer: ",              /* which prints no process id */
     "%D:%d+:%d+: runtime error:",              /* UndefinedBehaviorSanitizer */
@@ -92,7 +93,7 @@ static void read_defaults(const struct schema_reader *r, void *all) {
  *| The default patterns find these failures:
  *|
  *| - At the start of a line: panics in Go and Rust, Go's fatal errors, and uncaught exceptions in Python and Java
- *|   threads.
+ *|   threads and in children of Python's `multiprocessing`.
  *| - Anywhere in a line: reports of Go's race detector and of sanitizers, and exceptions that an event loop logs and
  *|   swallows. These are the exceptions of asyncio's callbacks, tasks and protocols, of Netty's handlers and tasks,
  *|   and rejected promises in Node.js.

@@ -241,7 +241,7 @@ stuck() { # the condition for the nodes that are never ready again
 }
 failed_writes='c:during(disk.error(2, { write = 1 }), 1)'
 try "failed writes of one node do not excuse another" 1 '^why +recovers: n3 runs, but is not ready' \
-    "$(stuck 'node.id > 1')" "$failed_writes"
+    "$(stuck 'node.id == 3')" "$failed_writes"
 try "nor the whole group" 1 '^why +recovers: n1 runs, but is not ready' \
     "$(stuck true)" "$failed_writes"
 

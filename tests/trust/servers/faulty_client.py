@@ -21,6 +21,8 @@ class DriverError(Exception):
 
 
 def stop_thread():
+    if failure == "dead-worker":
+        raise ConnectionRefusedError("Connection refused")
     raise DriverError("the pool has stopped")
 
 
@@ -38,7 +40,7 @@ def fail(request):
     assert "assertion" not in failure, "this reply belongs to another request"
     if failure == "nil-pointer":
         request.value.connection.close()
-    if failure == "dead-thread":
+    if failure in ("dead-thread", "dead-worker"):
         threading.Thread(target=stop_thread).start()
     if failure == "memory-error":
         os.kill(os.getpid(), signal.SIGSEGV)

@@ -6,8 +6,8 @@
 #include "harness/worlds/cluster/target_file/internal.h"
 
 #include "base/secrets.h"
+#include "targets/runtime/client_events.h"
 
-#define TASK_TIMEOUT_NS (20 * NS_PER_S)
 static_assert(THIRD_PARTY_ARGUMENTS_BYTES_MAX <= TASK_ARGUMENTS_BYTES_MAX, "a fault has room for listed arguments");
 
 void upkeep_open(struct cluster *c, uint32_t first_slot) {
