@@ -277,6 +277,8 @@ local function read_node(lines, at, message)
       break
     end
   end
+  -- Without a place, the class alone says too little: most are just `Error`.
+  if #report.frames == 0 then report.what = plain_words(report.message) end
   return report
 end
 
