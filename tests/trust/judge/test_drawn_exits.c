@@ -183,13 +183,25 @@ static struct judgement exits(const struct facts *f) {
     return judgement_of_range(least, greatest, 0, true);
 }
 
+static bool process_ends(const struct exit_facts *e, const struct node_failure *logged) {
+    bool ends = false;
+    EACH_FACT(x, e->exits)
+        ends |= x->node == logged->node && x->time_ns + NS_PER_S >= logged->time_ns &&
+                x->time_ns <= logged->time_ns + 5 * NS_PER_S;
+    EACH_FACT(x, e->deliveries)
+        ends |= x->node == logged->node && (x->kind == DELIVERY_KILL || x->kind == DELIVERY_POWER_LOSS) &&
+                x->first_ns >= logged->time_ns && x->first_ns <= logged->time_ns + NS_PER_S;
+    return ends;
+}
+
 static struct judgement logs(const struct facts *f) {
     if (!f->exits.looks_inside) return JUDGED_AS(IS_VALID);
     double count = 0, missed = 0;
     EACH_FACT(x, f->exits.failures) {
         if (x->kind == FAILURE_WRONG_PATTERN) missed = INFINITY;
         if (x->place.is_expected && x->subject != SUBJECT_MEMORY) continue;
-        if (x->kind == FAILURE_PANIC && has_policy(f, x->node, x->subject) && may_give_up(x->phase, x->place)) continue;
+        bool is_restarted = has_policy(f, x->node, x->subject) && process_ends(&f->exits, x);
+        if (x->kind == FAILURE_PANIC && is_restarted && may_give_up(x->phase, x->place)) continue;
         if (x->kind == FAILURE_LINE || (x->kind == FAILURE_PANIC && !is_allowed(f, x->node, x->subject, x->phase)))
             count += !has_cause(f, x->node, x->time_ns, x->subject, x->phase);
     }
