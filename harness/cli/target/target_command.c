@@ -446,6 +446,9 @@ static void try_all_steps(struct trial *t) {
     bool started = run_step(t, serves.name);
     struct step start = starts;
     if (!t->result.failed_start) start.fix = "Correct what the message names."; /* such as the `shape` */
+    if (strstr(t->error.text, "the client program"))
+        start.fix = "The client program must print {\"type\": \"ready\"} and keep running. It does not inherit your\n"
+                    "environment. Its standard error is in client.log, or in client1.log if it is not shared.";
     if (!interrupt_count) report(t, &start, started ? PASSED : FAILED, t->error.text);
     const struct step *answers = target_supports(t->target, "client") ? &program_serves : &serves;
     if (!has_stopped(t)) judge_run(t, is_readable(t->target) ? answers : &runs);

@@ -64,9 +64,9 @@ END
 planted starts 'n[123] ' 't.node = function() return { argv = { "false" } } end'
 planted serves 'planted.lua:13' 't.operations.read = function() return typo end'
 expect "the folder of the logs is named" [ -f "$(sed -n 's/^The logs are in //p' out.txt)/n1/log" ]
-planted serves 'status 3' 't.open, t.operations = nil, nil
+planted starts 'status 3' 't.open, t.operations = nil, nil
 t.client = function() return { argv = { "sh", "-c", "exit 3" } } end'
-expect_says "a client program gets its own advice" "$out" 'standard error is in client1.log'
+expect_says "a client program gets its own advice" "$out" 'standard error is in .*client1.log'
 planted write 'linearizable' 't.operations.write = function() return ok() end
 t.install = { pakage = "x" }
 t.node = function() return { argv = { "sleep", "1000" }, file = {} } end'
