@@ -50,7 +50,7 @@ expect_run "a node is told why a file below /tmp is missing" 254 "$advice"
 start "prepare = function() return { commands = { $command } } end"
 expect_run "and so is a command of prepare" 254 "$advice"
 start "client = function() return { argv = $command } end, open = nil, operations = { 'read' }"
-expect_run "and a client program" 2 "$advice"
+expect_run "and a client program" 254 "$advice"
 start "node = function() return { argv = $command, env = { SLEEP = '$hidden/sleep' } } end"
 expect_status "the advice helps" 0
 start "node = function() return { argv = { '$PWD/script' } } end"

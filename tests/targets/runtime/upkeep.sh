@@ -106,9 +106,9 @@ ask_silent_node() { # TASK, SECONDS OF THE FAULT, SECONDS OF THE RUN
     run run s.lua --target ./silent.lua --seed 1 --no-report
 }
 ask_silent_node unanswered 0.5 3
-expect_said "a task that outlasts the run is reported" 0 'not seen to finish'
+expect_said "a task that outlasts the run has no proven effect" 2 'not seen to finish'
 ask_silent_node unanswered 22 25
-expect_said "a task that times out may have happened" 0 'not seen to finish' 'every kind took effect'
+expect_said "nor has one that times out" 2 'not seen to finish' 'without any measurable effect: unanswered'
 ask_silent_node unheard 22 25
-expect_said "but not one that could not connect" 2 'without any measurable effect: unheard'
+expect_said "or one that could not connect" 2 'without any measurable effect: unheard'
 finish
