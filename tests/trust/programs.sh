@@ -149,7 +149,7 @@ late-assertion  client_programs  client_programs
 END
     write_client "'none', 'get', 'anyway'"
     sed -i "s|'true'|'echo >/data/log'|" app.lua # a power loss needs a file
-    for fault in 'process.pause("web")' 'disk.power_loss("web")' 'network.loss { to = "web", p = 1 }'; do
+    for fault in 'process.pause("web")' 'disk.power_loss("web")' 'network.loss { clients = "only", p = 1 }'; do
         write_scenario "$fault" 3
         expect_result "a driver without a timeout waits for $fault" valid
     done
