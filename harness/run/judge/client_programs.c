@@ -17,8 +17,8 @@
  *| There are two exceptions. In `setup`, `ready`, `status` and the membership calls, only a memory error counts. In
  *| a task that never succeeds, only a memory error or a failed assertion counts, because its arguments may be wrong.
  *|
- *| A hang is an operation or a task that stays unanswered for its whole timeout, while nothing keeps it waiting. A shared
- *| program has one more second. These may keep it waiting:
+ *| A hang is an operation or a task that stays unanswered for its whole timeout, while nothing keeps it waiting.
+ *| A shared program has one more second. These may keep it waiting:
  *|
  *| - A fault that has reached the clients, a node that serves them, or a node that one of these uses. It counts until
  *|   the operation's node has served a similar request again. A driver that backs off then gets as long again as
