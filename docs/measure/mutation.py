@@ -39,12 +39,12 @@ SOURCES = {
     r"protocols/(chunks|common|effects|quorum)|kv/\w+": ALL,
 }
 
-# What is left out: invariants and what they read, printing, planted bugs, and the replay of old recordings.
-OTHER_FILES = r"invariants|mutants|planted_bugs|old_pacing"
+# What is left out: invariants and what they read, printing, and planted bugs.
+OTHER_FILES = r"invariants|mutants|planted_bugs"
 OTHER_FUNCTIONS = (r"\w*(describe\w*|lay_out|probe)|(log_|slots_)?check|(log|slots)_visit\w*|visit(?=\(const void)|"
                    r"refuse_pending_writes|one_too_few|keep_old_key|kv_refusal")
 OTHER_STATEMENTS = r"\b(assert|_Static_assert|sometimes\w*)\("
-OTHER_CONDITIONS = r"(^\(|&&\s+)(PLANTED_BUG|OLD_RECORDING|REPLAYS_0_4|kv->planted)"
+OTHER_CONDITIONS = r"(^\(|&&\s+)(PLANTED_BUG|kv->planted)"
 
 COMMENTS_STRINGS_MACROS = r"""/\*.*?\*/|"(\\.|[^"\\])*"|'(\\.|[^'\\])'|^#(\\\n|[^\n])*"""
 DECLARATION = r"(\w+[\s*]+)+\w+\s*[=;,\[]"

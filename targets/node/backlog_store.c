@@ -38,8 +38,7 @@ void backlog_compact(struct backlog *b, uint64_t index, uint64_t term) {
 bool backlog_is_too_long(const struct backlog *b, size_t snapshot_bytes, const struct config *c) {
     const struct limits *l = &c->limits;
     uint64_t bytes = b->payloads.size + (uint64_t)b->count * sizeof *b->items, log_bytes = l->log_bytes_max;
-    if (b->count > l->log_entries_max && !c->recording_of_0_6)
-        log_bytes = MIN(log_bytes, bytes / b->count * l->log_entries_max);
+    if (b->count > l->log_entries_max) log_bytes = MIN(log_bytes, bytes / b->count * l->log_entries_max);
     return bytes > BACKLOG_BYTES_MAX || bytes > log_bytes + 2 * (uint64_t)l->inflight_max * snapshot_bytes;
 }
 

@@ -213,6 +213,19 @@ static int sync_parent(int folder) {
     return error;
 }
 
+/* The name LOCK_NAME follows the sync, so this also covers a folder that the user or an interrupted start has made. In
+ * folders of 0.7.0 and earlier, it may be a directory. Returns 0 or an errno. */
+static int sync_parent_once(int folder) {
+    if (faccessat(folder, LOCK_NAME, F_OK, 0) == 0) return 0;
+    int error = sync_parent(folder);
+    if (error) return error;
+
+    int fd = openat(folder, LOCK_NAME, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
+    if (fd < 0) return errno;
+    close(fd);
+    return 0;
+}
+
 void disk_file_plant_unsynced_folder(const char *path) {
     char *lock = xformat("%s/" LOCK_NAME, path);
     int fd = mkdir(path, 0755) ? -1 : open(lock, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
@@ -222,7 +235,7 @@ void disk_file_plant_unsynced_folder(const char *path) {
 
 int disk_file_open(struct disk_file *d, const char *path, uv_loop_t *loop,
                    void (*on_synced)(void *ctx, uint64_t cookie, int status), void *ctx, struct error *e) {
-    *d = (struct disk_file){.base = {&operations}, .loop = loop, .lock = -1, .on_synced = on_synced, .ctx = ctx};
+    *d = (struct disk_file){.base = {&operations}, .loop = loop, .on_synced = on_synced, .ctx = ctx};
     if (mkdir(path, 0755) && errno != EEXIST) {
         d->folder = -1;
         return error_set(e, "data directory %s: %s", path, strerror(errno));
@@ -230,18 +243,11 @@ int disk_file_open(struct disk_file *d, const char *path, uv_loop_t *loop,
     d->folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (d->folder < 0) return error_set(e, "data directory %s: %s", path, strerror(errno));
 
-    /* The lock follows the sync, so this also covers a folder that the user or an interrupted start has made. */
-    int error = faccessat(d->folder, LOCK_NAME, F_OK, 0) ? sync_parent(d->folder) : 0;
+    int error = sync_parent_once(d->folder);
     if (error) {
-        disk_file_close(d);
-        return error_set(e, "data directory %s: cannot sync its parent: %s", path, strerror(error));
-    }
-
-    d->lock = openat(d->folder, LOCK_NAME, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
-    d->has_member = d->lock < 0 && errno == EISDIR;
-    if (d->lock < 0 && !d->has_member) {
-        error_set(e, "data directory %s: file %s: %s", path, LOCK_NAME, strerror(errno));
-    } else if ((d->lock >= 0 && flock(d->lock, LOCK_EX | LOCK_NB)) || flock(d->folder, LOCK_EX | LOCK_NB)) {
+        error_set(e, "data directory %s: cannot sync its parent, or create the file %s: %s", path, LOCK_NAME,
+                  strerror(error));
+    } else if (flock(d->folder, LOCK_EX | LOCK_NB)) {
         error_set(e,
                   "data directory %s is used by another process; stop that process, or choose another directory for "
                   "this node",
@@ -258,11 +264,10 @@ void disk_file_close(struct disk_file *d) {
     assert(d->syncs_pending == 0);
     for (uint32_t i = 0; i < d->slots_count; i++)
         if (d->slots[i].fd >= 0) close(d->slots[i].fd);
-    if (d->lock >= 0) close(d->lock);
     if (d->folder >= 0) close(d->folder);
     free(d->slots);
     free(d->path);
-    d->lock = d->folder = -1;
+    d->folder = -1;
     d->slots = NULL;
     d->slots_count = 0;
     d->path = NULL;
@@ -277,16 +282,6 @@ bool disk_file_has_room(const struct disk_file *d, uint64_t bytes) {
     return room;
 }
 
-/* Earlier releases open the lock as a file, and do not start if it is a folder. This release also locks the data folder
- * itself. */
-static int lock_out_earlier_releases(struct disk_file *d) {
-    if (d->has_member) return 0;
-    unlinkat(d->folder, LOCK_NAME, 0);
-    if ((mkdirat(d->folder, LOCK_NAME, 0755) && errno != EEXIST) || fsync(d->folder)) return -errno;
-    d->has_member = true;
-    return 0;
-}
-
 int disk_file_save(struct disk_file *d, const char *name, struct bytes content) {
     int fd = openat(d->folder, DRAFT_NAME, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
     if (fd < 0) return -errno;
@@ -296,11 +291,6 @@ int disk_file_save(struct disk_file *d, const char *name, struct bytes content) 
     int error = saved ? 0 : -errno;
     close(fd);
     return error;
-}
-
-int disk_file_save_member(struct disk_file *d, struct bytes content) {
-    int error = disk_file_save(d, DISK_MEMBER_NAME, content);
-    return error ? error : lock_out_earlier_releases(d);
 }
 
 int disk_file_load(const struct disk_file *d, const char *name, void *out, size_t size) {

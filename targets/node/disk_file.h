@@ -13,9 +13,8 @@
 struct disk_file {
     struct disk base; /* must be first, for casts from struct disk * */
     uv_loop_t *loop;
-    int folder, lock; /* descriptors; -1: none */
+    int folder; /* a descriptor, which holds the lock; -1: none */
     char *path;
-    bool has_member;                                           /* the file DISK_MEMBER_NAME was saved at some time */
     void (*on_synced)(void *ctx, uint64_t cookie, int status); /* 0 or a negative errno */
     void *ctx;
     int last_error;         /* negative errno of the last failed write, open or truncate; 0 if none */
@@ -38,7 +37,5 @@ void disk_file_plant_unsynced_folder(const char *path);
 
 /* Replaces a small file beside the log, atomically and durably. Returns 0 or a negative errno. */
 int disk_file_save(struct disk_file *d, const char *name, struct bytes content);
-/* The same for DISK_MEMBER_NAME. From then on, releases with a fixed membership refuse the folder. */
-int disk_file_save_member(struct disk_file *d, struct bytes content);
 /* Returns the size of the file, or a negative errno. */
 int disk_file_load(const struct disk_file *d, const char *name, void *out, size_t size);

@@ -10,8 +10,9 @@
 #define PAUSE_NS (40 * NS_PER_MS)
 enum { QUEUE_BYTES = 4096 };
 
-struct channel *visit_node(struct channel_hub *hub, const struct sockaddr_in *at, const struct channel_events *events,
-                           void *ctx, struct error *e) {
+/* Connects to either port of a node, which answers with a HELLO that holds its members, and then with a STATUS. */
+static struct channel *visit_node(struct channel_hub *hub, const struct sockaddr_in *at,
+                                  const struct channel_events *events, void *ctx, struct error *e) {
     struct channel *c = channel_connect(hub, at, QUEUE_BYTES, events, ctx, e);
     if (!c) return NULL;
     channel_send_client_hello(c, true);
@@ -43,11 +44,6 @@ static void end_visit(struct errand *e, const char *why) {
              seeks_newcomer(e) ? "; start the new node first, with harrow node --id N --listen HOST:PORT --data DIR"
                                : "");
     e->due_ns = uv_hrtime() + PAUSE_NS;
-}
-
-static void refuse_old_release(struct errand *e, const char *who) {
-    conclude(e, ERRAND_REFUSED,
-             "%s runs an earlier release of harrow, which has a fixed membership; upgrade all nodes first", who);
 }
 
 /* Returns false if it has refused the errand. */
@@ -96,13 +92,9 @@ static void at_leader(struct errand *e, const struct wire_status *s) {
 }
 
 static void on_status(struct errand *e, const struct wire_status *s) {
-    char at[ADDRESS_TEXT_MAX];
     bool leads = s->serving && (s->role == ROLE_LEADER || s->role == ROLE_PEER);
-    if (!e->has_said && (leads || seeks_newcomer(e)) && e->kind != ERRAND_LIST) {
-        refuse_old_release(e, address_text(&e->target, at));
-    } else if (!e->has_said) {
-        e->met_old_release = true;
-        end_visit(e, "this node runs an earlier release of harrow");
+    if (!e->has_said) {
+        end_visit(e, "this node has not named its members");
     } else if (seeks_newcomer(e)) {
         e->of_newcomer = e->said;
         e->has_newcomer = true;
@@ -157,7 +149,7 @@ static void fail_visit(struct errand *e, const char *why) {
 static void on_close(void *ctx, struct channel *channel, const char *why, bool sent_all) {
     struct errand *e = ctx;
     e->channel = NULL;
-    fail_visit(e, sent_all && !e->has_said ? "it closed the connection; it may run an earlier release of harrow" : why);
+    fail_visit(e, why);
 }
 
 /* A round consists of the seeds, and both ports of each member. */
@@ -180,8 +172,6 @@ static void choose_target(struct errand *e) {
     } else if (e->kind == ERRAND_LIST && has_view && e->visits >= e->seeds_count) {
         e->leader = NODE_NONE;
         conclude(e, ERRAND_DONE, "done");
-    } else if (e->met_old_release && !has_view && e->visits >= count) {
-        refuse_old_release(e, "the cluster");
     } else {
         e->target = round[e->visits++ % count];
     }

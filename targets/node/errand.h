@@ -26,7 +26,7 @@ struct errand {
     struct sockaddr_in target;
     struct wire_members said, of_newcomer;
     struct member_change change;
-    bool has_said, has_newcomer, has_change, asked, ambiguous, hinted, met_old_release;
+    bool has_said, has_newcomer, has_change, asked, ambiguous, hinted;
     uint32_t visits;
     uint64_t due_ns; /* the start of the next visit, or the end of the current one */
 };
@@ -37,8 +37,3 @@ void errand_close(struct errand *e);
 static inline bool errand_may_have_begun(const struct errand *e) {
     return e->ambiguous || e->asked;
 }
-
-/* Connects to either port of a node. The node answers with a HELLO that holds its members, and then with a STATUS. An
- * earlier release sends only the STATUS, and only on its client port. Returns NULL and sets e on failure. */
-struct channel *visit_node(struct channel_hub *hub, const struct sockaddr_in *at, const struct channel_events *events,
-                           void *ctx, struct error *e);

@@ -430,7 +430,7 @@ int node_run(const struct node_options *o, struct error *e) {
     n->config = replica_config(o);
     memcpy(n->config.settings, o->settings, sizeof o->settings);
     variant_text(o->protocol, o->settings, n->variant);
-    n->disk = (struct disk_file){.folder = -1, .lock = -1};
+    n->disk = (struct disk_file){.folder = -1};
     if (o->control >= 0) fcntl(o->control, F_SETFL, fcntl(o->control, F_GETFL) | O_NONBLOCK);
     start_handles(n);
     if (open_all(n, e)) {

@@ -113,7 +113,7 @@ static void send_members(struct client *c) {
     channel_send_members(c->channel, WIRE_HELLO, &m);
 }
 
-/* The parent process also gets the founders, and so knows that this release can change its members. */
+/* The parent process also gets the founders. */
 void clients_send_members(struct node *n) {
     for (uint32_t i = 0; i < CONNECTIONS_MAX; i++) {
         struct client *c = n->clients[i];
@@ -161,12 +161,11 @@ static const char *check_greeting(const struct client *c, uint64_t cluster, uint
 
 /* Returns false if it has refused the connection. */
 static bool accept_peer(struct client *c, uint8_t place, struct member_id id) {
-    struct peer_link *p = peers_link(c->node, place, id);
-    if (!c->is_introduced && (p->is_introduced || c->node->differs_from >> place & 1)) {
-        peers_disconnect(p); /* The peer may have been downgraded, so ask it again. */
-        refuse_hello(c, "HELLO without an identity, unlike the node at that peer's address");
+    if (!c->is_introduced) {
+        refuse_hello(c, "HELLO without an identity, as from a node of 0.6.0 or earlier; upgrade that node");
         return false;
     }
+    struct peer_link *p = peers_link(c->node, place, id);
     if (p->in) node_client_close(p->in); /* A peer has one connection, so the old one is dead. */
     p->in = c;
     c->peer = p;

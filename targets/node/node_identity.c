@@ -1,8 +1,7 @@
 /* Decides at the start whether this node may use its data directory, and keeps the directory's file `identity`.
  *
- * The file is one IDENTITY frame. Earlier releases ignore it, so a node can still be downgraded. A directory without
- * the file is new, of an earlier release, or a backup from which a new cluster is formed. It gets its identity from the
- * options, once nothing speaks against them: neither its log, nor the peers. */
+ * The file is one IDENTITY frame. A directory without the file is new, of 0.6.0 or earlier, or a backup from which a new
+ * cluster is formed. It gets its identity from the options, once neither its log nor the peers speak against them. */
 #include <errno.h>
 #include <stdio.h>
 #include <sys/random.h>

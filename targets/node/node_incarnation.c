@@ -1,6 +1,5 @@
 /* The file `member` in the data folder holds the node's incarnation, and the last committed members that the node
- * knows. It is one MEMBERS frame. A founder has no such file until the first change of the members, so that releases
- * with a fixed membership can use its folder until then. */
+ * knows. It is one MEMBERS frame. A founder has no such file until the first change of the members. */
 #include <errno.h>
 #include <stdio.h>
 #include <sys/random.h>
@@ -11,7 +10,7 @@ int incarnation_save(struct node *n, struct error *e) {
     struct buffer frame = {0};
     uint8_t payload[WIRE_MEMBERS_BYTES_MAX];
     wire_append(&frame, WIRE_MEMBERS, &(struct bytes){payload, wire_members_encode(&n->known, payload)}, 1);
-    int error = disk_file_save_member(&n->disk, bytes_of(frame.data, frame.size));
+    int error = disk_file_save(&n->disk, DISK_MEMBER_NAME, bytes_of(frame.data, frame.size));
     buffer_free(&frame);
     if (error) return error_set(e, "data directory %s: file %s: %s", n->o->data, DISK_MEMBER_NAME, strerror(-error));
     n->changed = true;
@@ -85,8 +84,8 @@ int incarnation_load(struct node *n, struct error *e) {
     snprintf(n->known.protocol, sizeof n->known.protocol, "%s", n->variant);
     n->config.founders = n->known.members;
     int size = disk_file_load(&n->disk, DISK_MEMBER_NAME, frame, sizeof frame);
-    if (size == -ENOENT && o->nodes && !n->disk.has_member) return 0;
-    if (size == -ENOENT && (o->incarnation || !n->disk.has_member)) {
+    if (size == -ENOENT && o->nodes) return 0;
+    if (size == -ENOENT) {
         if (create(n, e)) return -1;
     } else if (size <= 0 || wire_parse(bytes_of(frame, (size_t)size), &type, &payload, NULL) != size ||
                !wire_members_decode(payload, &saved)) {
@@ -103,8 +102,7 @@ int incarnation_load(struct node *n, struct error *e) {
 
 int incarnation_complete(struct node *n, struct error *e) {
     bool is_new = n->config.incarnation && !n->changed;
-    bool was_interrupted = n->changed && !n->disk.has_member; /* The node died while it saved the file. */
-    return is_new || was_interrupted ? incarnation_save(n, e) : 0;
+    return is_new ? incarnation_save(n, e) : 0;
 }
 
 /* Lists a few of the other members, so that the advice fits into an error. */

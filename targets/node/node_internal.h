@@ -45,10 +45,8 @@ struct peer_link {
     struct channel *out;
     struct client *in; /* the newest connection that said HELLO as this peer */
     uint64_t greeting_due_ns, next_try_ns, backoff_ns;
-    bool is_old;        /* it has just turned out to run an earlier release, so the next connection does not ask */
-    bool is_greeted;    /* `out` has passed the introduction, or needs none */
-    bool is_introduced; /* the node at the other end of `out` has shown an identity */
-    uint64_t directory; /* the id in that identity, if it is a founder's; otherwise 0 */
+    bool is_greeted;    /* `out` has passed the introduction */
+    uint64_t directory; /* the id in that node's identity, if it is a founder's; otherwise 0 */
 };
 
 struct peer {
@@ -62,15 +60,6 @@ struct used_members { /* the replica's configuration */
     struct members members;
     uint64_t index;
     bool committed;
-};
-
-struct release_question {
-    struct channel *channel; /* NULL once it has ended */
-    bool is_old;
-};
-struct release_survey {
-    struct release_question questions[NODES_MAX];
-    uint64_t started_ns, ended_ns; /* 0: not yet */
 };
 
 struct client { /* an accepted connection from a client or a peer */
@@ -129,7 +118,6 @@ struct node {
     bool members_unsent;
     struct errand joining; /* its hub is NULL unless the node is joining */
     uint64_t join_warning_ns;
-    struct release_survey survey;
 
     struct peer peers[NODES_MAX];
     struct peer_link *speaker;               /* the sender of the message being handled, or NULL */
@@ -205,7 +193,6 @@ int peers_ask_before_start(struct node *n, struct error *e); /* fails if their a
 struct identity introduction_of(const struct node *n);       /* what it shows to its peers */
 void introduction_ask(struct channel *c);
 void introduction_send(const struct node *n, struct channel *c);
-/* Reads the answer. That of an earlier release has no directories and no options. */
 bool introduction_read(enum wire_type type, struct bytes payload, struct identity *out);
 /* Takes the answer of the peer `place`. Returns 0 if it matches, 1 if that peer must be refused, and -1 if this node
  * must stop. Sets e in both of these cases. */

@@ -1,8 +1,7 @@
 /* Nodes show each other their identities (identity.h) before they exchange messages.
  *
  * The node that opens a connection asks first, with a visitor's HELLO. After the answer, it sends its own IDENTITY,
- * and if the two match, the usual greeting. An earlier release answers the HELLO with its members, and gets a new
- * connection with only the greeting.
+ * and if the two match, the usual greeting.
  *
  * A node records a founder only when it has found that founder at the address that it knows for it, and the founder has
  * called it, too. No message passes between them before that record is durable. So a wrong address in the --peers of
@@ -24,7 +23,7 @@ void introduction_ask(struct channel *c) {
     channel_send(c, WIRE_HELLO, &(struct bytes){hello, sizeof hello}, 1);
 }
 
-/* After a change of the members, earlier releases accepted any --peers, so the recorded founders may differ. */
+/* After a change of the members, the founders no longer matter, and those that nodes have recorded may differ. */
 struct identity introduction_of(const struct node *n) {
     struct identity shown = n->identity;
     if (n->known.index) shown.founders = (struct members){0};
@@ -38,15 +37,7 @@ void introduction_send(const struct node *n, struct channel *c) {
 }
 
 bool introduction_read(enum wire_type type, struct bytes payload, struct identity *out) {
-    struct wire_members m;
-    if (type == WIRE_IDENTITY) return identity_decode(payload, out);
-    if (type != WIRE_HELLO || !wire_members_decode(payload, &m)) return false;
-
-    *out = (struct identity){.cluster = m.cluster, .place = m.from, .incarnation = m.id.incarnation};
-    if (!m.index && !m.id.incarnation) out->founders = m.members;
-    memcpy(out->protocol, m.protocol, sizeof m.protocol);
-    make_printable(out->protocol);
-    return true;
+    return type == WIRE_IDENTITY && identity_decode(payload, out);
 }
 
 static void warn_of_option(struct node *n, uint8_t place, const char *option, uint64_t own, uint64_t other,

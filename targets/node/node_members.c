@@ -3,19 +3,11 @@
  *
  * The protocol and the connections go by the replica's own configuration. Nodes also tell each other of committed
  * configurations, because a leader does not tell a node that it has removed. That news only decides what the node says
- * to its clients and in its log.
- *
- * An earlier release would ignore a configuration in its log, and count wrong quorums. It never gets one, because a
- * node sends a MEMBERS frame first, at which that release closes the connection. So that no member is cut off in this
- * way, the leader asks all members for their release before the first change. */
+ * to its clients and in its log. */
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "targets/node/node_internal.h"
-
-#define CONNECT_NS NS_PER_S
-#define ANSWER_NS (5 * NS_PER_S)
-#define SURVEY_VALID_NS NS_PER_S
 
 bool node_is_out(const struct node *n) {
     return n->known.has_joined && !members_include(&n->known.members, n->o->self, n->known.id.incarnation);
@@ -126,7 +118,7 @@ void members_open(struct node *n) {
     members_follow_replica(n);
 }
 
-static void join_tick(struct node *n) {
+void members_tick(struct node *n) {
     struct errand *j = &n->joining;
     if (!j->hub) return;
     errand_tick(j);
@@ -146,59 +138,6 @@ static void join_tick(struct node *n) {
     n->join_warning_ns = uv_hrtime() + 5 * NS_PER_S;
     node_log(n, LOG_WARNING, "join_pending", json_pack("{s:o?}", "reason", json_string(j->why)));
     if (j->outcome != ERRAND_PENDING) start_joining(n);
-}
-
-static void end_question(struct release_question *q) {
-    if (q->channel) channel_close(q->channel);
-    q->channel = NULL;
-}
-
-static void on_frame(void *ctx, struct channel *channel, enum wire_type type, struct bytes payload) {
-    struct release_question *q = ctx;
-    q->is_old = type == WIRE_STATUS;
-    end_question(q);
-}
-
-static void on_close(void *ctx, struct channel *channel, const char *why, bool sent_all) {
-    ((struct release_question *)ctx)->channel = NULL;
-}
-
-static void start_survey(struct node *n) {
-    static const struct channel_events events = {.on_frame = on_frame, .on_close = on_close};
-    n->survey = (struct release_survey){.started_ns = uv_hrtime()};
-    for (uint8_t place = 0; place < n->o->nodes; place++) {
-        struct release_question *q = &n->survey.questions[place];
-        struct sockaddr_in at = n->o->clients[place];
-        if (at.sin_addr.s_addr == INADDR_ANY) at.sin_addr = n->o->peers[place].sin_addr;
-        if (place != n->o->self) q->channel = visit_node(&n->hub, &at, &events, q, NULL);
-    }
-}
-
-static void survey_tick(struct node *n) {
-    struct release_survey *s = &n->survey;
-    if (!s->started_ns) return;
-    uint64_t now = uv_hrtime();
-    bool waits = false;
-    for (struct release_question *q = s->questions; q < s->questions + NODES_MAX; q++) {
-        if (q->channel && now - s->started_ns > (channel_connected(q->channel) ? ANSWER_NS : CONNECT_NS))
-            end_question(q);
-        waits |= q->channel != NULL;
-    }
-    if (!waits && !s->ended_ns) s->ended_ns = now;
-}
-
-static enum status check_releases(struct node *n, struct error *why) {
-    struct release_survey *s = &n->survey;
-    if (!s->started_ns || (s->ended_ns && uv_hrtime() - s->ended_ns > SURVEY_VALID_NS)) start_survey(n);
-    if (!s->ended_ns) return STATUS_BUSY;
-    s->started_ns = 0; /* The next request may follow an upgrade. */
-    for (uint32_t place = 0; place < NODES_MAX; place++) {
-        if (!s->questions[place].is_old) continue;
-        error_set(why, "n%u runs an earlier release of harrow, which has a fixed membership; upgrade all nodes first",
-                  place + 1);
-        return STATUS_REFUSED;
-    }
-    return members_begin_changes(n) ? STATUS_OK : STATUS_BUSY;
 }
 
 /* Nodes that get a vote count as reachable, since they must catch up first. */
@@ -232,15 +171,9 @@ enum status changes_admit(struct node *n, const struct member_change *change, bo
     members_follow_replica(n);
     if (members_step(&n->used.members, change, UINT32_MAX, &next) != CHANGE_NEXT) return STATUS_OK; /* no new entry */
     if (check_addresses(&next, why) || (!may_lose_quorum && check_quorum(n, change, why))) return STATUS_REFUSED;
-    return n->changed ? STATUS_OK : check_releases(n, why);
-}
-
-void members_tick(struct node *n) {
-    join_tick(n);
-    survey_tick(n);
+    return members_begin_changes(n) ? STATUS_OK : STATUS_BUSY;
 }
 
 void members_close(struct node *n) {
     errand_close(&n->joining);
-    for (uint8_t place = 0; place < NODES_MAX; place++) end_question(&n->survey.questions[place]);
 }

@@ -76,7 +76,7 @@ static uint64_t connect_timeout_ns(const struct node *n) {
 void peers_disconnect(struct peer_link *p) {
     if (p->out) channel_close(p->out);
     p->out = NULL;
-    p->is_greeted = p->is_introduced = false;
+    p->is_greeted = false;
     p->directory = 0;
 }
 
@@ -123,19 +123,13 @@ static void on_connect(void *ctx, struct channel *c) {
     setsockopt(channel_fd(c), IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof timeout_ms);
     setsockopt(channel_fd(c), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_bytes, sizeof unsent_bytes);
     p->greeting_due_ns = uv_hrtime() + timeout_ms * NS_PER_MS;
-    if (p->is_old)
-        greet(p);
-    else
-        introduction_ask(c);
-    p->is_old = false;
+    introduction_ask(c);
 }
 
 static void on_close(void *ctx, struct channel *c, const char *why, bool sent_all) {
     struct peer_link *p = ctx;
     node_log_stranger(p->node, p->is_greeted ? LOG_WARNING : LOG_DEBUG, "peer_lost",
                       json_pack("{s:i, s:s}", "peer", p->place + 1, "reason", why));
-    /* Release 0.1.0 hangs up on the question. A proxy may do so, too, so the peer's own greeting must confirm this. */
-    p->is_old = !p->is_greeted && p->in && !p->in->is_introduced;
     introduction_forget(p->node, p->place);
     try_later(p, uv_hrtime());
 }
@@ -176,7 +170,7 @@ static void on_frame(void *ctx, struct channel *c, enum wire_type type, struct b
     struct peer_link *p = ctx;
     struct identity other;
     bool is_answer = !p->is_greeted && introduction_read(type, payload, &other);
-    if (is_answer && type == WIRE_IDENTITY) {
+    if (is_answer) {
         introduction_send(p->node, c);
         channel_flush(c); /* The other node must see it even if this one hangs up. */
         if (p->out != c) return;
@@ -185,14 +179,7 @@ static void on_frame(void *ctx, struct channel *c, enum wire_type type, struct b
         try_later(p, uv_hrtime());
         return;
     }
-    if (type != WIRE_IDENTITY) {
-        peers_disconnect(p);
-        p->is_old = true;
-        return;
-    }
 
-    if (p->in && !p->in->is_introduced) node_client_close(p->in); /* it is stale, or from another node */
-    p->is_introduced = true;
     p->directory = identity_own_directory(&other);
     introduction_compare_options(p->node, &other);
     greet(p);

@@ -214,8 +214,8 @@ int recorder_start(struct recorder *r, const struct config *c, const struct repl
     write_u32(&w, c->snapshot_bytes);
     write_u32(&w, c->quota_bytes);
     write_u32(&w, env->segment_bytes);
-    write_u8(&w, c->recording_of_0_4);
-    write_u8(&w, c->recording_of_0_6);
+    write_u8(&w, 0); /* two unused bytes of the format */
+    write_u8(&w, 0);
     write_input(
         r, &(struct record){.type = RECORD_START, .now_ns = now_ns, .config = *c, .bytes = bytes_of(tail, w.size)});
     struct replica_env through = interceptor_env(&r->interceptor, env);

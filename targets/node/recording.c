@@ -72,23 +72,17 @@ static bool config_is_sane(const struct config *c) {
            l->inflight_max && l->entry_bytes_max && l->message_bytes_max > l->entry_bytes_max;
 }
 
-/* Earlier versions end sooner. What they lack stays 0, which gives their behaviour. */
+/* Earlier versions end sooner. What they lack stays 0. */
 static bool read_config_tail(struct reader *r, struct record *start) {
     struct config *c = &start->config;
-    c->old_recording = c->recording_of_0_4 = c->recording_of_0_6 = true;
     if (r->offset == r->size) return true;
     c->incarnation = read_u32(r);
     if (!members_read(r, &c->founders) || members_all(&c->founders) >> c->nodes) return false;
     if (r->offset == r->size) return true;
-    c->old_recording = false;
     c->snapshot_bytes = read_u32(r);
     c->quota_bytes = read_u32(r);
     start->segment_bytes = read_u32(r);
-    if (r->offset == r->size) return !r->failed;
-    c->recording_of_0_4 = read_u8(r);
-    if (r->offset == r->size) return !r->failed;
-    c->recording_of_0_6 = read_u8(r);
-    return !r->failed && r->offset == r->size;
+    return !r->failed && r->size - r->offset <= 2; /* the last two bytes are unused */
 }
 
 static bool read_fields(struct codec *c, struct record *r) {

@@ -360,7 +360,7 @@ int replica_start(struct replica *r, const struct config *c, const struct replic
     r->receiving.size = 0;
     r->session_counter = 0;
     const struct kv_rules *rules = kv_rules_of(r);
-    requests_start(&r->requests, r->protocol->leaderless ? c->nodes : 1, c->recording_of_0_4 || rules->admit_all);
+    requests_start(&r->requests, r->protocol->leaderless ? c->nodes : 1, rules->admit_all);
 
     struct wal_recovered rec;
     struct wal_options options = {

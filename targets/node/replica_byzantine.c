@@ -37,8 +37,7 @@ uint64_t byzantine_hash_received(struct effects *fx, uint64_t offset, struct byt
 
 /* The primary may have admitted it, and then this replica must be able to tell it from an old one. */
 bool byzantine_must_know_of(const struct replica *r, const struct request *request) {
-    return r->protocol->tolerates_byzantine && !r->config.recording_of_0_6 &&
-           kv_command_acts_each_time(request->command);
+    return r->protocol->tolerates_byzantine && kv_command_acts_each_time(request->command);
 }
 
 /* The client compares the answers of several replicas (replies.h), so even a watch is ordered. A client that sends no

@@ -87,8 +87,7 @@ void wire_status_append(struct buffer *out, const struct wire_status *s) {
     uint8_t bytes[sizeof *s + 8];
     struct codec c = codec_writer(bytes, sizeof bytes);
     struct bytes reason = bytes_of(s->reason, strnlen(s->reason, sizeof s->reason - 1));
-    struct wire_status sent = *s;
-    sent.recovering &= s->serving; /* earlier releases take any value but 0 for `serving` */
+    struct wire_status sent = *s; /* the codec also reads, so it takes no constant */
     code_status(&c, &sent, &reason);
     assert(!c.out.failed);
     wire_append(out, WIRE_STATUS, &(struct bytes){bytes, c.out.size}, 1);

@@ -8,8 +8,8 @@
  * TCP's checksum is not enough, since a switch may fix it. The first frame on every connection is a HELLO.
  *
  * From the first change of the members on, nodes greet each other with MEMBERS instead, and repeat it when the members
- * change. Clients then get the same payload as a HELLO, since clients of earlier releases ignore that type. A visitor
- * is a client that adds one byte to its HELLO. It may use either port, and always gets the members.
+ * change. Clients then get the same payload as a HELLO. A visitor is a client that adds one byte to its HELLO. It may
+ * use either port, and always gets the members.
  *
  * Before its greeting, a node exchanges identities with its peer: see node_introductions.c. */
 #pragma once
@@ -45,11 +45,11 @@ enum wire_type {
 struct wire_status { /* encoded in this order */
     uint8_t node, role, leader;
     bool serving;    /* false if the node has stopped serving; `reason` says why */
-    bool recovering; /* as in struct probe; shares a byte with `serving`, and is set only with it */
+    bool recovering; /* as in struct probe; shares a byte with `serving` */
     uint64_t term, commit_index, applied_index, last_index, state_hash;
     uint64_t fast_commits, slow_commits; /* as in struct probe */
     char reason[120];
-    /* Sent to other nodes. Only a control connection gets these, since clients of earlier releases refuse them. */
+    /* Sent to other nodes. Only a control connection gets these. */
     uint64_t messages, message_bytes;
 };
 

@@ -23,9 +23,9 @@ void backoff_on_answer(struct backoff *b) {
     b->repeated = false;
 }
 
-bool chunk_is_due(struct sender *s, const struct config *c) {
-    bool due = s->wanted && (!s->sent || (!c->old_recording && backoff_is_due(&s->backoff)));
-    if (!s->wanted || c->old_recording) s->sent = false;
+bool chunk_is_due(struct sender *s) {
+    bool due = s->wanted && (!s->sent || backoff_is_due(&s->backoff));
+    if (!s->wanted) s->sent = false;
     return due;
 }
 

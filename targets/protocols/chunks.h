@@ -36,7 +36,7 @@ struct sender {
     struct backoff backoff;
 };
 /* Call at each heartbeat. Returns true if the first chunk must be sent, or the present one again. */
-bool chunk_is_due(struct sender *s, const struct config *c);
+bool chunk_is_due(struct sender *s);
 /* Returns the chunk to send now. A newer snapshot on offer restarts the transfer. */
 struct bytes chunk_next(struct sender *s, const struct effects *fx, size_t bytes_max, bool *last);
 /* Returns whether this answer to the chunk at offset `answered` is the expected one, and if so continues at offset

@@ -36,6 +36,6 @@ static inline bool accept_message(const struct config *c, uint8_t from, bool dec
 
 /* Whether so many bytes were applied since the last snapshot that the next is due. The event loop stops while it writes
  * about twice as many, which must take much less than an election timeout. */
-static inline bool snapshot_bytes_due(const struct config *c, uint64_t bytes) {
-    return bytes > (UINT64_C(4) << 20) && !c->old_recording;
+static inline bool snapshot_bytes_due(uint64_t bytes) {
+    return bytes > (UINT64_C(4) << 20);
 }

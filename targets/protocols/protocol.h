@@ -93,7 +93,6 @@ struct config {
     uint8_t settings[PROTOCOL_SETTINGS_MAX]; /* for each of the protocol's settings, the position of its value */
     /* For the driver: the largest store that is saved whole, and the store's quota. 0 means no limit. */
     uint32_t snapshot_bytes, quota_bytes;
-    bool old_recording, recording_of_0_4, recording_of_0_6; /* see OLD_RECORDING, REPLAYS_0_4 and REPLAYS_0_6 */
     /* Whether a replica proposes this command because of its clock, so that others must confirm it. May be NULL. */
     bool (*rests_on_clock)(struct bytes command);
     struct store_limits store; /* for the driver */
@@ -321,14 +320,6 @@ struct visitor {
 
 /* Whether a replica has this planted bug. To read the correct protocol, take every PLANTED_BUG as false. */
 #define PLANTED_BUG(replica, bug) ((replica)->rules->bug)
-/* Whether this is the replay of a node of release 0.3.0 or earlier. It must repeat what that node did, bugs included.
- * This is false, too, on every replica that runs in a cluster. */
-#define OLD_RECORDING(replica) ((replica)->c.old_recording)
-#define RELEASED_BUG(replica, bug) (PLANTED_BUG(replica, bug) || OLD_RECORDING(replica)) /* one that those had */
-/* The same for release 0.4.0 or earlier, which had no admission control. */
-#define REPLAYS_0_4(replica) ((replica)->c.recording_of_0_4)
-/* The same for release 0.6.0 or earlier. */
-#define REPLAYS_0_6(replica) ((replica)->c.recording_of_0_6)
 
 /* A planted bug, chosen at run time. */
 struct mutant {
@@ -424,8 +415,7 @@ struct protocol {
     bool copies_entries;
     /* MESSAGE_KINDS_MAX names, or NULLs, with which `describe` begins. Hunts aim faults at them. May be NULL. */
     const char *const *message_names;
-    /* Without orders_all: whether the driver may open replica sessions (kv.h), because no replica can be of a release
-     * that lacks them. May be NULL. */
+    /* Without orders_all: whether the driver may open replica sessions (kv.h). May be NULL. */
     bool (*allows_replica_sessions)(const void *state);
     /* It stays correct while up to byzantine_max() replicas do anything at all. A client sends each request to all
      * replicas, and needs the same answer from one more than that. */
@@ -442,16 +432,3 @@ static inline uint32_t byzantine_max(const struct protocol *p, uint32_t nodes) {
 static inline uint32_t byzantine_quorum(uint32_t nodes, uint32_t f) {
     return (nodes + f) / 2 + 1;
 }
-
-/* Former names, which users' protocols may still use. */
-#define PROTOCOL_NODES_MAX MEMBERS_MAX
-#define protocol_reads read_mode
-#define protocol_role role
-#define PROTOCOL_FOLLOWER ROLE_FOLLOWER
-#define PROTOCOL_CANDIDATE ROLE_CANDIDATE
-#define PROTOCOL_LEADER ROLE_LEADER
-#define PROTOCOL_PEER ROLE_PEER
-#define PROTOCOL_READ_LOG READ_LOG
-#define PROTOCOL_READ_INDEX READ_INDEX
-#define PROTOCOL_READ_LEASE READ_LEASE
-#define PROTOCOL_READ_LOCAL READ_LOCAL

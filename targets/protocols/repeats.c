@@ -13,7 +13,7 @@ struct recipients repeats_decide(struct repeats *r, const struct config *c, stru
     struct recipients out = {0};
     EACH_PLACE(peer, to) {
         uint16_t bit = (uint16_t)(1u << peer);
-        if (!(s->sent_to & r->upgraded & bit) || r->passed[peer] > s->stamps[peer]) {
+        if (!(s->sent_to & bit) || r->passed[peer] > s->stamps[peer]) {
             out.of_message |= bit;
             s->stamps[peer] = r->stamp;
         } else if (now_ns - r->pinged_ns[peer] >= c->heartbeat_ns / 2) {

@@ -7,16 +7,12 @@
  * needless copy at most.
  *
  * This serves Basic Paxos and EPaxos. A protocol with one log gets the same knowledge from the answers to its
- * heartbeats (struct flow in replicated_log.h).
- *
- * Nodes of 0.4.0 or earlier know no pings, and get repeats after a timeout. */
+ * heartbeats (struct flow in replicated_log.h). */
 #pragma once
 
 #include "targets/protocols/protocol.h"
 
 struct repeats { /* zero-initialize */
-    /* The peers that answer pings; the protocol sets it. Releases before 0.5.0 do not, and get every repeat. */
-    uint16_t upgraded;
     /* Orders the messages: the time of the latest one, but greater for each. So a restart does not reuse a stamp. */
     uint64_t stamp;
     uint64_t passed[NODES_MAX]; /* what was sent to a peer before this stamp is no longer on its way */
@@ -40,7 +36,3 @@ struct recipients repeats_decide(struct repeats *r, const struct config *c, stru
 /* The peer has answered the message with this name. */
 void repeats_on_answer(struct repeats *r, const struct sending *s, uint64_t name, uint8_t from);
 void repeats_on_pong(struct repeats *r, uint8_t from, uint64_t stamp);
-
-static inline void repeats_set_upgraded(struct repeats *r, uint8_t peer, bool upgraded) {
-    r->upgraded = (uint16_t)((r->upgraded & ~(1u << peer)) | (uint32_t)upgraded << peer);
-}

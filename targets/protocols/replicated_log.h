@@ -122,7 +122,7 @@ struct flow { /* begins as {.next = log.last + 1}, or wherever the logs are know
 struct batch flow_next(struct flow *f, struct member *m, const struct log *log, const struct config *c,
                        uint32_t frame_bytes, const struct effects *fx);
 /* Call at each heartbeat, before flow_next. Returns true if a chunk of the snapshot must be sent. */
-bool flow_on_heartbeat(struct flow *f, struct member *m, const struct config *c);
+bool flow_on_heartbeat(struct flow *f, struct member *m);
 /* The replica holds the log up to `index`. Raises m->match. Returns false if this changes nothing about what to commit
  * or send. */
 bool flow_on_match(struct flow *f, struct member *m, const struct log *log, uint64_t index);

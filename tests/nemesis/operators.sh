@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The procedures of operators happen, alone and with a fault in the middle. With the argument check-all, they also run
-# on etcd, and `harrow node` is upgraded from earlier releases. HARROW_ETCD_35 may name the program of etcd 3.5.
+# on etcd, and `harrow node` is upgraded from the last release. HARROW_ETCD_35 may name the program of etcd 3.5.
 # Tier: ci real-time
 # Tier: weekly real-time includes-lower check-all
 # shellcheck source=tests/program.bash
@@ -162,22 +162,13 @@ expect_refused "a mistyped program is an error" 'there is no program /absent' \
 play backup-restore.lua --world local --time 20
 expect_valid "processes are restored"
 
-mapfile -t releases < <(sed -n '/^c98ebd1 /,$s/ .*//p' "$tree/packaging/releases") # docs/reference/releases.md
-for release in "${releases[@]}"; do
-    program=$("$tree/packaging/build-release.sh" "$release") # a failed build ends the test
-    if [ -n "$program" ]; then
-        play upgrade.lua --world local --target "raft:bin=$program" --time 20
-        expect_valid "$release is upgraded, and then changes its members"
-    else
-        skip "an upgrade from $release: git's history lacks that release"
-    fi
-done
+release=$(tail -n 1 "$tree/packaging/releases" | cut -d ' ' -f 1)
+program=$("$tree/packaging/build-release.sh" "$release") # a failed build ends the test
 
-# One node after another is upgraded. In each mixture, the node that was away needs a checkpoint, and then its vote.
-program=$("$tree/packaging/build-release.sh" 9b8cdcd1)
+# One node after another is upgraded. In each mixture, the node that was away needs a snapshot, and then its vote.
 cat >mixed.lua <<END
 return { nodes = 4, time = 30, min_ops = 100, cluster = { snapshot_entries = 8 },
-  workload = revisions { clients = 4, rate = 40 }, checks = { revisions {}, catches_up { within = 5 } },
+  workload = register { clients = 4, rate = 40 }, checks = { linearizable(), catches_up { within = 5 } },
   nemesis = function(cluster)
     for node = 1, 4 do
       sleep(2)
@@ -190,10 +181,14 @@ return { nodes = 4, time = 30, min_ops = 100, cluster = { snapshot_entries = 8 }
   end }
 END
 if [ -n "$program" ]; then
-    play mixed.lua --world local --target "pbft:bin=$program"
-    expect_valid "PBFT is upgraded from 9b8cdcd1"
+    play upgrade.lua --world local --target "raft:bin=$program" --time 20
+    expect_valid "$release is upgraded, and then changes its members"
+    for protocol in pbft paxos epaxos; do
+        play mixed.lua --world local --target "$protocol:bin=$program"
+        expect_valid "$protocol is upgraded from $release"
+    done
 else
-    skip "an upgrade from 9b8cdcd1: git's history lacks that release"
+    skip "an upgrade from $release: git's history lacks that release"
 fi
 
 if ! command -v etcd >/dev/null || ! command -v etcdctl >/dev/null; then

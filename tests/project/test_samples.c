@@ -143,14 +143,14 @@ static void assert_opens_but_differs(const char *name, uint64_t inputs) {
     struct replay_report report;
     struct record next;
     struct error e = {0};
-    uint64_t offset;
+    uint64_t offset, decoded = 0;
     int found;
     assert_true(recording_begins(bytes, &offset));
-    while ((found = recording_next(bytes, &offset, &next, &e)) > 0) inputs -= record_is_input(&next);
+    while ((found = recording_next(bytes, &offset, &next, &e)) > 0) decoded += record_is_input(&next);
     assert_int_equal(found, 0);
-    assert_int_equal(inputs, 0);
+    assert_int_equal(decoded, inputs);
     assert_int_equal(recording_replay(bytes, NULL, NULL, &report, &e), 0);
-    assert_true(report.differs);
+    assert_true(report.differs && report.differs_input < inputs && *report.differs_what);
     buffer_free(&file);
 }
 
@@ -169,25 +169,11 @@ static void recordings_of_nodes_replay(void **state) {
                  {"recordings/multipaxos-n3", 40, 0xab5fae8fd7ab8c9b},
                  {"recordings-4/raft-n1-2", 200, 0x5da5c66c09442c28, true},
                  {"recordings-4/raft-n2-1", 533, 0x9022cd7632e9d8fa, true},
-                 {"recordings-4/multipaxos-n1-2", 97, 0xae1596c5b7e3ab42, true},
                  {"recordings-4/multipaxos-n2-1", 298, 0xae1596c5b7e3ab42, true},
-                 {"recordings-4-bugs/raft-n3", 1918, 0xa83a44d8ea1d28d3, true},
-                 {"recordings-4-bugs/multipaxos-n3", 1262, 0x7b8dea534c2cc7fe, true},
-                 {"recordings-4-bugs/multipaxos-n2", 1912, 0x992ebf271c4bb6e9, true},
-                 {"recordings-4-bugs/vr-n1", 965, 0xeb647d7a097a54f2, true},
-                 {"recordings-4-bugs/zab-n3", 2009, 0x5589c0c867da1e10, true},
-                 {"recordings-4-bugs/chain-n3", 1904, 0xadc9bba7c94cab24, true},
-                 {"recordings-4-bugs/paxos-n3", 1273, 0xe9aafdc121cbf40d, true},
-                 {"recordings-4-bugs/epaxos-n2", 96, 0x76be2a0864309917, true},
-                 {"recordings-4-bugs/epaxos-n3", 1103, 0xeb661ae66c86c4e8, true},
                  {"recordings-5/raft-n1-2", 80, 0x74da54a76870be18, true},
                  {"recordings-5/raft-n2-1", 394, 0x74da54a76870be18, true},
                  {"recordings-5/multipaxos-n1-2", 81, 0x4e68c50c1ec7f24c},
                  {"recordings-5/multipaxos-n2-1", 384, 0x4e68c50c1ec7f24c, true},
-                 {"recordings-5/paxos-n1-2", 262, 0xd6fe3ac913974dc2, true},
-                 {"recordings-5/paxos-n2-1", 593, 0xd6fe3ac913974dc2},
-                 {"recordings-5/epaxos-n1-2", 277, 0xc3b997458ee82a52, true},
-                 {"recordings-5/epaxos-n2-1", 579, 0xc3b997458ee82a52},
                  {"recordings-5/vr-n1-2", 99, 0xdb418418da49c109},
                  {"recordings-5/vr-n2-1", 503, 0xdb418418da49c109, true},
                  {"recordings-5/zab-n1-2", 141, 0x0e80bc209033a5e9},
@@ -208,19 +194,13 @@ static void recordings_of_nodes_replay(void **state) {
                  {"recordings-6/zab-n2-1", 591, 0xd644e2763b5034c3},
                  {"recordings-6/chain-n1-2", 340, 0x04f0ee2885502ff5, true},
                  {"recordings-6/chain-n2-1", 628, 0x04f0ee2885502ff5, true},
-                 {"recordings-6-pbft/pbft-n1", 172, 0xb132bcf1e9aba371},
-                 {"recordings-6-pbft/pbft-n2", 162, 0xb132bcf1e9aba371},
-                 {"recordings-6-pbft/pbft-n4", 160, 0xb132bcf1e9aba371},
                  {"recordings-7/chain-n1-2", 174, 0x20c51bf7cced1818, true},
                  {"recordings-7/chain-n2-1", 603, 0x20c51bf7cced1818, true},
-                 {"recordings-7/epaxos-n1-2", 357, 0x6b084c1247f04ac9, true},
-                 {"recordings-7/epaxos-n2-1", 772, 0x6b084c1247f04ac9, true},
                  {"recordings-7/multipaxos-n1-2", 70, 0xeb2a8c2f7b54eaa3},
                  {"recordings-7/multipaxos-n2-1", 271, 0xeb2a8c2f7b54eaa3},
                  {"recordings-7/paxos-n1-2", 304, 0x2cfaefa1e0adddcd},
                  {"recordings-7/paxos-n2-1", 688, 0x2cfaefa1e0adddcd},
                  {"recordings-7/pbft-n1-2", 760, 0x64db82cbec152315},
-                 {"recordings-7/pbft-n2-1", 1357, 0x64db82cbec152315, true},
                  {"recordings-7/raft-n1-2", 75, 0xfef15647924af5a3},
                  {"recordings-7/raft-n2-1", 393, 0xfef15647924af5a3, true},
                  {"recordings-7/vr-n1-2", 85, 0x5771f887e4455d41, true},
@@ -248,9 +228,29 @@ static void recordings_of_nodes_replay(void **state) {
         buffer_free(&file);
     }
 
-    /* PBFT was corrected since then. */
+    /* The protocols have changed since these were made. */
+    assert_opens_but_differs("recordings-4-bugs/chain-n3", 1904);
+    assert_opens_but_differs("recordings-4-bugs/epaxos-n2", 96);
+    assert_opens_but_differs("recordings-4-bugs/epaxos-n3", 1103);
+    assert_opens_but_differs("recordings-4-bugs/multipaxos-n2", 1912);
+    assert_opens_but_differs("recordings-4-bugs/multipaxos-n3", 1262);
+    assert_opens_but_differs("recordings-4-bugs/paxos-n3", 1273);
+    assert_opens_but_differs("recordings-4-bugs/raft-n3", 1918);
+    assert_opens_but_differs("recordings-4-bugs/vr-n1", 965);
+    assert_opens_but_differs("recordings-4-bugs/zab-n3", 2009);
+    assert_opens_but_differs("recordings-4/multipaxos-n1-2", 97);
+    assert_opens_but_differs("recordings-5/epaxos-n1-2", 277);
+    assert_opens_but_differs("recordings-5/epaxos-n2-1", 579);
+    assert_opens_but_differs("recordings-5/paxos-n1-2", 262);
+    assert_opens_but_differs("recordings-5/paxos-n2-1", 593);
+    assert_opens_but_differs("recordings-6-pbft/pbft-n1", 172);
+    assert_opens_but_differs("recordings-6-pbft/pbft-n2", 162);
+    assert_opens_but_differs("recordings-6-pbft/pbft-n4", 160);
     assert_opens_but_differs("recordings-6/pbft-n1-2", 947);
     assert_opens_but_differs("recordings-6/pbft-n2-1", 1608);
+    assert_opens_but_differs("recordings-7/epaxos-n1-2", 357);
+    assert_opens_but_differs("recordings-7/epaxos-n2-1", 772);
+    assert_opens_but_differs("recordings-7/pbft-n2-1", 1357);
 }
 
 /* What a get of the key returns; valid until the memory is freed. */

@@ -104,8 +104,6 @@ static const char *const refusals[] = {
 static int report_refusal(const struct kv_options *c, const struct kv_command *command, const struct kv_result *r) {
     uint8_t f = command->ops[r->failed_at].f;
     const char *why = refusals[r->status];
-    if (r->status == KV_BAD_COMMAND && command->ops[command->ops_count - 1].f == KV_PAGE)
-        why = "these keys and values are too large for one answer"; /* an old node does not support KV_PAGE */
     if (r->status == KV_TOO_LARGE && f == KV_GRANT) why = "the store has reached its maximum number of leases";
     if (c->json) kv_print_json(c, json_pack("{s:s, s:I}", "status", why, "revision", (json_int_t)r->revision));
     fprintf(stderr, "harrow kv: %s\n", why);

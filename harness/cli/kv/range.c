@@ -85,7 +85,7 @@ static int list_in_pages(const struct kv_options *c, struct kv_cluster *k, struc
     return 0;
 }
 
-/* Tries KV_RANGE before paging, because the nodes of every release support KV_RANGE. */
+/* Tries KV_RANGE before paging, because one request usually suffices. */
 int kv_list(const struct kv_options *c, struct kv_cluster *k, struct bytes prefix, uint64_t limit,
             struct kv_listing *l) {
     struct kv_command command = {.ops_count = 2};

@@ -44,7 +44,7 @@ struct bundled_nodes {
         struct channel *control; /* NULL: the node is down */
         struct wire_status status;
         bool status_known, has_served;
-        struct members_view view; /* a node of an earlier release sends none */
+        struct members_view view;
         bool has_view;
         uint32_t starts;   /* how often the node was started; numbers its recording files */
         uint32_t restores; /* roster.restores at its last start */
@@ -296,18 +296,15 @@ static void add_argument(struct arguments *a, const char *name, char *value) {
 }
 
 /* The default of message_bytes suits only the simulator, so a node keeps its own. */
-static bool passes_setting(struct cluster *c, uint8_t node, enum setting_id id) {
+static bool passes_setting(const struct cluster *c, enum setting_id id) {
     if (id == SETTING_MESSAGE_BYTES) return c->config.message_bytes_given;
-    if (id != SETTING_SEGMENT_BYTES && id != SETTING_SNAPSHOT_BYTES) return true;
-    if (setting_is_default(&script_settings[id], &c->config)) return false;
-    if (!*node_target(c, node)->bin) return true;
-    world_note(&c->world, NOTE_OTHER_BUILD);
-    return false;
+    return (id != SETTING_SEGMENT_BYTES && id != SETTING_SNAPSHOT_BYTES) ||
+           !setting_is_default(&script_settings[id], &c->config);
 }
 
-static void add_settings(struct cluster *c, uint8_t node, struct arguments *a) {
+static void add_settings(const struct cluster *c, struct arguments *a) {
 #define NODE_OPTION(constant, member, unit, standard, name, ...)                                                       \
-    if (passes_setting(c, node, SETTING_##constant)) add_argument(a, "--" name, AS_##unit(c->config.member));
+    if (passes_setting(c, SETTING_##constant)) add_argument(a, "--" name, AS_##unit(c->config.member));
 #include "harness/worlds/settings.def"
 }
 
@@ -340,7 +337,7 @@ static void make_arguments(struct cluster *c, const struct bundled_node *n, stru
     add_argument(a, "--data", xformat("%s%s", places[n->id].folder, data_folder(c)));
     add_argument(a, "--protocol", xstrdup(node_target(c, n->id)->variant));
     if (*w->mutant) add_argument(a, "--mutant", xstrdup(w->mutant));
-    add_settings(c, n->id, a);
+    add_settings(c, a);
     add_argument(a, "--seed", xformat("%lu", hash_mix(w->seed, n->id) >> 1));
     add_argument(a, "--control", xstrdup("3"));
     /* The recording is stored beside the log, not on the node's disk, so that a power loss cannot delete it. */
@@ -489,9 +486,6 @@ static void ask_for_change(struct cluster *c, uint8_t via, const struct member_c
                      "the node did not answer");
         channel_send_change(n->control, nodes_of(c)->change_token, change);
         flush_control(c, via);
-    } else if (n->status.role == ROLE_LEADER && !n->has_view) {
-        open_request(c, tag, 0, ANSWER_REFUSED,
-                     "the leader runs an earlier release of harrow, which has a fixed membership");
     } else {
         open_request(c, tag, 0, ANSWER_TRY_AGAIN, "the node is down, or is not the leader");
     }

@@ -72,7 +72,7 @@ static void chain_send_chunk(struct chain_node *r, uint8_t to, struct effects *f
 
 void chain_links_tick(struct chain_node *r, struct effects *fx) {
     EACH_PLACE(to, r->targets) {
-        if (flow_on_heartbeat(&r->flows[to], &r->lead.members[to], &r->c)) chain_send_chunk(r, (uint8_t)to, fx);
+        if (flow_on_heartbeat(&r->flows[to], &r->lead.members[to])) chain_send_chunk(r, (uint8_t)to, fx);
         chain_forward(r, (uint8_t)to, true, fx);
     }
 }

@@ -49,7 +49,7 @@ void epaxos_maybe_snapshot(struct epaxos *e, struct effects *fx) {
     uint64_t since = e->applied - e->snapshot_index;
     if (e->c.snapshot_entries == 0 || e->snapshot_pending || e->installing || e->receiving || since == 0) return;
     bool serves = e->now < e->serving_until_ns;
-    bool enough = since >= e->c.snapshot_entries || snapshot_bytes_due(&e->c, e->executed_bytes);
+    bool enough = since >= e->c.snapshot_entries || snapshot_bytes_due(e->executed_bytes);
     bool due = e->snapshot_wanted || (enough && !serves) || is_crowded(e, serves ? 7 : 3);
     if (!due) return;
     e->snapshot_pending = true;
@@ -108,7 +108,6 @@ static void request_chunk(struct epaxos *e, struct effects *fx) {
                                .offset = e->receiver.offset,
                                .count = e->receive_window};
     for (uint8_t r = 0; r < e->c.nodes; r++) m.vector[r] = e->rows[r].base - 1;
-    e->receive_asked_ns = e->now;
     epaxos_send(e, e->receive_from, &m, 0, fx);
 }
 
@@ -180,7 +179,6 @@ void epaxos_on_chunk(struct epaxos *e, uint8_t from, const struct epaxos_message
     uint64_t keep_from = first_kept(e);
     if (m->last) rewrite_live(e, m->vector, keep_from, fx);
     chunk_take(&e->receiver, m->data, m->last, fx)->token = keep_from;
-    e->receive_asked_ns = e->now;
     backoff_on_answer(&e->receive_backoff);
     e->receive_deadline_ns = e->now + 2 * e->c.election_timeout_ns;
     if (m->last) {
@@ -292,7 +290,7 @@ static void fetch(struct epaxos *e, uint16_t from, uint8_t replica, struct effec
 }
 
 static bool is_far_behind(const struct epaxos *e, uint8_t replica) {
-    return !OLD_RECORDING(e) && executed_by(e, (struct epaxos_id){replica, e->rows[replica].committed + FETCH_MAX / 2});
+    return executed_by(e, (struct epaxos_id){replica, e->rows[replica].committed + FETCH_MAX / 2});
 }
 
 /* A replica that is far behind gets answers as large as a chunk, so it repeats its request like one for a chunk. An
@@ -332,7 +330,7 @@ bool catchup_is_slow(const struct epaxos *e) {
  * stopped, or if its report of the execution, which it sends later, has arrived. */
 static bool may_be_queued(const struct epaxos *e, uint8_t replica) {
     const struct row *row = &e->rows[replica];
-    if (REPLAYS_0_4(e) || PLANTED_BUG(e, repeats_payloads) || !row->heard_ns) return false;
+    if (PLANTED_BUG(e, repeats_payloads) || !row->heard_ns) return false;
     return e->now - row->heard_ns < e->c.heartbeat_ns && e->peer_frontier[replica][replica] <= row->committed &&
            !is_far_behind(e, replica);
 }
@@ -343,8 +341,7 @@ static void fetch_row(struct epaxos *e, uint8_t replica, struct effects *fx) {
     struct row *row = &e->rows[replica];
     uint16_t from = may_be_queued(e, replica) ? 0 : executed_by(e, (struct epaxos_id){replica, row->committed + 1});
     bool open = row->committed < row->high, stuck = open && row->first_open == row->committed + 1;
-    if (!from && stuck && e->waiting.count > 0 && !e->old_pacing.window)
-        from = (uint16_t)(1u << replica & epaxos_others(e));
+    if (!from && stuck && e->waiting.count > 0) from = (uint16_t)(1u << replica & epaxos_others(e));
     row->behind_ticks = is_far_behind(e, replica) ? row->behind_ticks + 1 : 0;
     row->first_open = open ? row->committed + 1 : 0;
     if (awaits_fetch(e, replica)) return;
@@ -404,7 +401,7 @@ static void send_commits(struct epaxos *e, uint8_t from, const struct epaxos_mes
 void catchup_on_fetch(struct epaxos *e, uint8_t from, const struct epaxos_message *m, struct effects *fx) {
     send_commits(e, from, m, fx);
     if (m->id.replica != e->c.self || m->count < FETCH_MAX) return; /* a single instance is asked of all replicas */
-    if (!e->old_pacing.window) commit_resend_to(e, from, m->id.number, fx);
+    commit_resend_to(e, from, m->id.number, fx);
     stability_report_to(e, (uint16_t)(1u << from), fx);
 }
 
@@ -422,9 +419,7 @@ void catchup_on_tick(struct epaxos *e, struct effects *fx) {
     epaxos_maybe_snapshot(e, fx); /* one that was postponed for a transfer may be all that execution waits for */
     if (e->installing) return;
     if (e->receiving && e->now < e->receive_deadline_ns) {
-        bool due = OLD_RECORDING(e) ? e->now - e->receive_asked_ns >= e->c.election_timeout_ns / 2
-                                    : backoff_is_due(&e->receive_backoff);
-        if (due) epaxos_ask_for_less(e, fx);
+        if (backoff_is_due(&e->receive_backoff)) epaxos_ask_for_less(e, fx);
         return;
     }
     if (e->receiving) {

@@ -163,8 +163,8 @@ void commit_on_persisted(struct epaxos *e, struct effects *fx) {
     }
 }
 
-/* Begins the Accept round, for the slow path or for a recovery. If no node is of 0.4.0 or earlier, a leader's first
- * Accept omits the command, which its PreAccept has already carried. */
+/* Begins the Accept round, for the slow path or for a recovery. A leader's first Accept omits the command, which its
+ * PreAccept has already carried. */
 void commit_propose(struct epaxos *e, struct instance *i, uint32_t ballot, uint8_t entry_kind,
                     const struct epaxos_attributes *at, struct effects *fx) {
     struct epaxos_attributes value = *at; /* `at` may point into the proposal */
@@ -178,7 +178,7 @@ void commit_propose(struct epaxos *e, struct instance *i, uint32_t ballot, uint8
     epaxos_set_due(e, i);
 
     /* In ballot 0, the PreAccept has brought the command to a majority. A replica that lacks it does not answer. */
-    send_accept(e, i, epaxos_others(e), ballot > 0 || !epaxos_all_upgraded(e), fx);
+    send_accept(e, i, epaxos_others(e), ballot > 0, fx);
 }
 
 void commit_on_accept_reply(struct epaxos *e, uint8_t from, const struct epaxos_message *m, struct effects *fx) {
@@ -327,10 +327,7 @@ void commit_on_accept(struct epaxos *e, uint8_t from, const struct epaxos_messag
  * it takes a commit in any ballot. The proof still applies, because only one value can be committed. */
 void commit_on_commit(struct epaxos *e, const struct epaxos_message *m, struct effects *fx) {
     struct instance *i = epaxos_open(e, m->id);
-    if (!i || i->status >= EPAXOS_COMMITTED) {
-        e->old_pacing.stale_answers++;
-        return;
-    }
+    if (!i || i->status >= EPAXOS_COMMITTED) return;
     if (m->entry_kind == ENTRY_COMMAND && !epaxos_keep_command(e, i, m->data)) return;
     commit(e, i, m->entry_kind, &m->at, fx);
     committed(e, i, fx);

@@ -10,12 +10,7 @@ void epaxos_set_due(struct epaxos *e, struct instance *i) {
     uint32_t failures = i->attempts < ATTEMPTS_MAX ? i->attempts : ATTEMPTS_MAX;
     bool drives = i->p.phase != PHASE_IDLE;
     uint32_t doublings = drives ? 0 : failures / 2;
-    if (e->old_pacing.doubles_waits && doublings < i->timeouts) doublings = i->timeouts;
     i->due_ns = e->now + ((drives ? timeout / 2 : timeout + prng_below(&e->prng, timeout)) << doublings);
-}
-
-bool epaxos_all_upgraded(const struct epaxos *e) {
-    return e->repeats.upgraded == epaxos_others(e) && !REPLAYS_0_4(e);
 }
 
 static bool executed_elsewhere(const struct epaxos *e, struct epaxos_id id) {
@@ -44,7 +39,6 @@ static bool work_on(struct epaxos *e, struct instance *i, struct effects *fx) {
     } else {
         recovery_on_due(e, i, fx);
     }
-    if (i->timeouts < BACKOFF_DOUBLINGS_MAX) i->timeouts++;
     return true;
 }
 
@@ -60,9 +54,8 @@ static void on_tick(struct epaxos *e, struct effects *fx) {
     effect_timer(EPAXOS_TIMER_TICK, e->c.heartbeat_ns, fx);
     catchup_on_tick(e, fx);
     if (e->ticks % STATE_EVERY_TICKS == 0) open_dependencies(e);
-    if (REPLAYS_0_4(e) && !OLD_RECORDING(e)) old_pacing_on_tick(e);
-    uint32_t work = 0, work_max = e->old_pacing.window ? e->old_pacing.window : TICK_WORK_MAX;
-    for (uint32_t slot = e->open.first; slot != NO_SLOT && work < work_max;) {
+    uint32_t work = 0;
+    for (uint32_t slot = e->open.first; slot != NO_SLOT && work < TICK_WORK_MAX;) {
         struct instance *i = &e->instances[slot];
         slot = i->list_next;
         if (!work_on(e, i, fx)) continue;
@@ -113,8 +106,6 @@ static void on_batch(struct epaxos *e, uint8_t from, const struct epaxos_message
 static void on_message(struct epaxos *e, uint8_t from, struct bytes bytes, struct effects *fx) {
     struct epaxos_message m;
     if (!accept_message(&e->c, from, epaxos_message_decode(bytes, e->c.nodes, &m), fx)) return;
-    if (m.kind != EPAXOS_SNAPSHOT_CHUNK) e->takes_batches[from] = m.takes_batches;
-    if (m.kind != EPAXOS_TRY_PREACCEPT_REPLY) repeats_set_upgraded(&e->repeats, from, m.is_0_5);
     e->rows[from].heard_ns = e->now;
     if (m.kind == EPAXOS_BATCH)
         on_batch(e, from, &m, fx);
@@ -241,7 +232,7 @@ static void recover_own_instances(struct epaxos *e, struct effects *fx) {
     const struct row *row = &e->rows[e->c.self];
     uint32_t led = row->ceiling;
     bool passes_end = led + (uint64_t)EPAXOS_UNSYNCED_MAX > row->frontier + (uint64_t)e->row_size;
-    if (passes_end && !REPLAYS_0_6(e)) led = row->frontier + e->row_size / 2;
+    if (passes_end) led = row->frontier + e->row_size / 2;
     for (uint32_t k = led + 1; k <= row->high; k++)
         if (epaxos_get(e, (struct epaxos_id){e->c.self, k})->has_command) led = k;
     if (led == 0 || e->c.nodes == 1) return;
@@ -347,7 +338,7 @@ static uint64_t slow_commits(const void *state) {
     return ((const struct epaxos *)state)->slow_commits;
 }
 
-/* Such an opening gets a seq of the pruned order, so an earlier release refuses it instead of misreading it. */
+/* Such an opening gets a seq of the pruned order; see execution_may_prune. */
 static bool allows_replica_sessions(const void *state) {
     return execution_may_prune(state);
 }
@@ -384,7 +375,7 @@ static size_t message_bytes_of(const struct entry *e, uint8_t nodes) {
  *| EPaxos does not order all commands. It supports only [a part of the data model](kv.md#data-model).
  *|
  *| Under heavy contention, a cluster switches to a new order of execution, which keeps chains of conflicting commands
- *| from delaying execution without end. After that, you [cannot downgrade](releases.md#upgrading) its nodes.
+ *| from delaying execution without end.
  *|
  *| When all faults have ended, the check `recovers` compares the replicas: they must have executed the same number of
  *| commands, have the same state hash, and have no uncommitted instance. `--no-invariants` turns this comparison off,

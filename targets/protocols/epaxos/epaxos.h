@@ -34,7 +34,7 @@
 #define EPAXOS_NUMBER_MAX (UINT32_MAX - 1) /* a replica refuses commands after leading this many instances */
 #define EPAXOS_UNSYNCED_MAX 8              /* instances that a leader proposes ahead of its disk; see commit.c */
 
-/* A command whose seq is at least this is ordered by the rule of release 0.5.0; see execution.c. */
+/* A command whose seq is at least this is ordered with pruning; see execution.c. */
 #define EPAXOS_SEQ_PRUNED (UINT64_C(1) << 62)
 
 /* Instances are named (replica, number), numbers from 1. A ballot is round * 16 + the replica that runs it; 0 is the
@@ -81,18 +81,18 @@ enum epaxos_message_kind {
 /* messages.def lists the fields of each kind. All others are zero. */
 struct epaxos_message {
     uint8_t kind;
-    bool original;     /* attributes are still those of the command leader */
-    bool refused;      /* *_REPLY: the sender has promised `ballot` to another replica */
-    bool conflict;     /* TRY_PREACCEPT_REPLY: a command interferes, and neither depends on the other */
-    bool committed;    /* TRY_PREACCEPT_REPLY: a conflicting command is committed */
-    union {            /* one flag on the wire */
-        bool outvoted; /* TRY_PREACCEPT_REPLY: a WAITING reported too many pre-accepts for a conflicting command */
-        bool is_0_5;   /* all other kinds: the sender is of release 0.5.0 or later, so it prunes and answers pings */
+    bool original;          /* attributes are still those of the command leader */
+    bool refused;           /* *_REPLY: the sender has promised `ballot` to another replica */
+    bool conflict;          /* TRY_PREACCEPT_REPLY: a command interferes, and neither depends on the other */
+    bool committed;         /* TRY_PREACCEPT_REPLY: a conflicting command is committed */
+    union {                 /* one flag on the wire */
+        bool outvoted;      /* TRY_PREACCEPT_REPLY: a WAITING reported too many pre-accepts for a conflicting command */
+        bool answers_pings; /* all other kinds: always set, because nodes of 0.7.0 read it */
     };
     bool executed; /* TRY_PREACCEPT_REPLY: some replica has executed the instance, as a weak dependency shows */
     union {        /* one flag on the wire */
         bool last; /* SNAPSHOT_CHUNK */
-        bool takes_batches; /* all other kinds: the sender understands BATCH, which earlier releases do not */
+        bool takes_batches; /* all other kinds: always set, because nodes of 0.7.0 read it */
     };
     uint8_t status; /* PREPARE_REPLY */
     uint8_t entry_kind;

@@ -48,7 +48,6 @@ struct instance { /* the fields that list scans read come first, for the cache *
     bool has_command;
     bool knows_leader; /* leader_deps are known */
     uint8_t attempts;
-    uint8_t timeouts;                  /* how often due_ns has passed; only for struct old_pacing */
     uint8_t postponed;                 /* how often a Prepare of another replica has delayed its recovery here */
     uint8_t given_up;                  /* earlier instances of its command that became no-ops */
     uint8_t waiting;                   /* what a recovery of this one reported in WAITING; 0: none */
@@ -111,13 +110,6 @@ struct batch { /* messages for one replica that wait for the end of the turn */
     uint64_t barrier;
 };
 
-struct old_pacing { /* see old_pacing.c */
-    bool doubles_waits;
-    uint32_t window; /* replaces TICK_WORK_MAX unless it is 0 */
-    uint32_t wasteful_periods;
-    uint64_t stale_answers, applied_before;
-};
-
 struct epaxos {
     struct config c;
     const struct epaxos_rules *rules;
@@ -154,9 +146,8 @@ struct epaxos {
 
     bool receiving, installing;
     uint8_t receive_from;
-    struct receiver receiver;  /* its term is unused, and always 1 */
-    uint32_t receive_window;   /* chunks to ask for at once */
-    uint64_t receive_asked_ns; /* only for OLD_RECORDING */
+    struct receiver receiver; /* its term is unused, and always 1 */
+    uint32_t receive_window;  /* chunks to ask for at once */
     struct backoff receive_backoff;
     uint64_t receive_deadline_ns;      /* when it gives up */
     uint64_t useless_index[NODES_MAX]; /* of each peer's last snapshot that lacked something forgotten here */
@@ -166,10 +157,8 @@ struct epaxos {
     uint32_t commands_used, commands_live, commands_capacity;
     uint64_t executed_bytes; /* of commands, since the last snapshot was begun */
 
-    bool takes_batches[NODES_MAX];      /* as each peer's last message said */
     struct batch batches[NODES_MAX][2]; /* for each peer: what may leave at once, and what waits for the disk */
     struct repeats repeats;
-    struct old_pacing old_pacing;
 
     struct instance *instances; /* row after row */
     struct frame *frames;
@@ -248,11 +237,7 @@ static inline uint16_t epaxos_others(const struct epaxos *e) {
 }
 
 /* epaxos.c */
-bool epaxos_all_upgraded(const struct epaxos *e); /* whether the last message of each other replica had is_0_5 */
 void epaxos_set_due(struct epaxos *e, struct instance *i);
-
-/* old_pacing.c */
-void old_pacing_on_tick(struct epaxos *e);
 
 /* commit.c */
 bool commit_lead(struct epaxos *e, uint64_t token, struct bytes command, struct effects *fx);

@@ -16,24 +16,21 @@
  * - A command is answered only when all that it reaches is committed. So it reaches no command that begins later, and
  *   the order respects real time.
  *
- * Earlier releases do not prune, and can order a component differently. So an edge is dropped only if it leads to a
- * command whose seq is at least EPAXOS_SEQ_PRUNED, which is part of the committed value. A leader gives such a seq only
- * if all replicas have told it that they know this rule. Commands that follow inherit it, since seq only grows. From
- * then on, no node can return to an earlier release: that refuses such messages and records. For this reason a leader
- * also waits until it has met a long chain. */
+ * Pruning can order a component differently, and stored logs have commands that were executed without it. So an edge is
+ * dropped only if it leads to a command whose seq is at least EPAXOS_SEQ_PRUNED, which is part of the committed value.
+ * Commands that follow inherit such a seq, since seq only grows. */
 #include "targets/protocols/epaxos/epaxos_internal.h"
 
 enum { CHAIN_LONG = 8 }; /* commands that wait for one that is not committed */
 
-/* A leader begins to give a seq of at least 2^62 when every other replica has told it that it knows the rule, and it
- * has seen a chain of eight waiting commands. Releases up to 0.4.0 do not know the rule. The invariant
+/* A leader begins to give a seq of at least 2^62 when it has seen a chain of eight waiting commands. The invariant
  * `one order of what interferes` checks the argument above.
  *
  * The same switch changes how sessions are opened. Before it, an opening interferes with every write, because sessions
  * have consecutive numbers and an opening may expire any of them. After it, each replica numbers the sessions that it
  * opens, and an opening interferes only with its own session and the one that it expires (`targets/kv/kv.h`). */
 bool execution_may_prune(const struct epaxos *e) {
-    return e->met_long_chain && epaxos_all_upgraded(e) && !PLANTED_BUG(e, never_prunes);
+    return e->met_long_chain && !PLANTED_BUG(e, never_prunes);
 }
 
 bool epaxos_is_committed(const struct epaxos *e, const struct instance *i) {

@@ -71,7 +71,7 @@ static uint32_t lower(uint32_t a, uint32_t b) {
 }
 
 static bool may_interfere(const struct epaxos *e, const struct instance *i, const struct instance *other) {
-    if (other->entry_kind == ENTRY_NOOP && !other->has_command) return !RELEASED_BUG(e, forgets_noops);
+    if (other->entry_kind == ENTRY_NOOP && !other->has_command) return !PLANTED_BUG(e, forgets_noops);
     return epaxos_interfere(e, i, other);
 }
 
@@ -85,12 +85,11 @@ static bool may_interfere(const struct epaxos *e, const struct instance *i, cons
  *
  * So at first, a no-op is a dependency only of commands on the keys of the command that it replaced, and later of all
  * new commands. This is argued, not proved: rule 5 of recovery.c requires only that a replica which led or pre-accepted
- * a command goes on naming it as a dependency. Tested by `stale_reads/missed-no-op.lua`. Nodes of version 0.3.0 and
- * older stop naming it when they execute the no-op, so a recovery can lose a write that they helped to commit. */
+ * a command goes on naming it as a dependency. Tested by `stale_reads/missed-no-op.lua`. */
 static void merge_row(const struct epaxos *e, const struct instance *i, uint8_t r, uint32_t bound,
                       struct epaxos_attributes *at) {
     raise(&at->deps[r], e->rows[r].floor);
-    if (!RELEASED_BUG(e, forgets_noops)) raise(&at->deps[r], e->rows[r].noop);
+    if (!PLANTED_BUG(e, forgets_noops)) raise(&at->deps[r], e->rows[r].noop);
     for (uint32_t k = bound; k > at->deps[r]; k--) {
         const struct instance *other = epaxos_get(e, (struct epaxos_id){r, k});
         if (other && !may_interfere(e, i, other)) continue;

@@ -103,8 +103,7 @@ CODEC code_record(struct codec *c, struct epaxos_record *rec, uint8_t nodes) {
     code_u32(c, &rec->id.number);
     code_u8(c, &rec->status);
     code_u8(c, &rec->entry_kind);
-    /* Earlier releases would execute such a command in the wrong order. They stop at a flag that they do not know. */
-    bool is_pruned = rec->at.seq >= EPAXOS_SEQ_PRUNED;
+    bool is_pruned = rec->at.seq >= EPAXOS_SEQ_PRUNED; /* part of the format; seq says the same */
     code_flags(c, &rec->original, &rec->fast, &rec->has_command, &rec->knows_leader, &rec->at.has_weak, &is_pruned);
     if (rec->at.has_weak) code_numbers(c, rec->at.weak, nodes);
     code_u32(c, &rec->promised);

@@ -1,8 +1,7 @@
 /* Sends messages. A replica sends the PreAccepts, Accepts, Commits and replies of one turn of its event loop in one
  * message to each peer, or in two if only some of them wait for the disk. Each command keeps its own instance, so a
  * conflict slows down only that command. Every replica leads only its share of the clients, so with n replicas a batch
- * has about 1/n of the commands that a single leader would collect. A flag in each message says that the sender
- * understands batches. Nodes of releases without batches get single messages.
+ * has about 1/n of the commands that a single leader would collect.
  *
  * PreAccept, Accept, Commit and Prepare are repeated only when the last copy is known to be lost (repeats.h). */
 #include "targets/protocols/epaxos/epaxos_internal.h"
@@ -21,7 +20,7 @@ void outbox_init(struct epaxos *e, uint8_t *memory) {
 
 static struct bytes encode(const struct epaxos *e, struct epaxos_message m, struct effects *fx) {
     if (m.kind != EPAXOS_SNAPSHOT_CHUNK) m.takes_batches = true;
-    if (m.kind != EPAXOS_TRY_PREACCEPT_REPLY) m.is_0_5 = !REPLAYS_0_4(e);
+    if (m.kind != EPAXOS_TRY_PREACCEPT_REPLY) m.answers_pings = true;
     struct writer w = effects_scratch(fx);
     w.size = epaxos_message_encode(&m, e->c.nodes, w.data, w.capacity);
     return effects_keep(&w, fx);
@@ -80,7 +79,7 @@ void outbox_on_message(struct epaxos *e, uint8_t from, const struct epaxos_messa
 
 /* Returns the peers to which no copy of the message is on its way. */
 static uint16_t without_copy(struct epaxos *e, uint16_t to, const struct epaxos_message *m, struct effects *fx) {
-    if (!is_payload(m->kind) || PLANTED_BUG(e, repeats_payloads) || REPLAYS_0_4(e)) return to;
+    if (!is_payload(m->kind) || PLANTED_BUG(e, repeats_payloads)) return to;
     struct sending *sending = &epaxos_get(e, m->id)->sending;
     struct recipients who = repeats_decide(&e->repeats, &e->c, sending, name_of(m->kind, m), to, e->now);
     if (who.of_ping) /* the copy may still wait for the disk */
@@ -97,7 +96,7 @@ bool epaxos_send_masked(struct epaxos *e, uint16_t to, const struct epaxos_messa
     bool may_wait = fx->more_events && m->kind <= EPAXOS_COMMIT;
     for (uint8_t q = 0; q < e->c.nodes; q++) {
         if (!(ready >> q & 1)) continue;
-        bool batched = may_wait && e->takes_batches[q] && add_to_batch(e, q, bytes, barrier, fx);
+        bool batched = may_wait && add_to_batch(e, q, bytes, barrier, fx);
         if (!batched) effect_send(q, m->kind, bytes, barrier, fx);
     }
     return ready == to;

@@ -227,9 +227,9 @@ static void prepare_decide(struct epaxos *e, struct instance *i, struct effects 
 /* From the third attempt on, when a majority has answered Prepare, the replica waits up to half an election timeout for
  * the others. If the leader is among them, its answer settles most cases.
  *
- * A node of an earlier release raises its ballot whenever no majority answers it, and would outbid this replica each
- * time that it waits. The Prepare of another replica delays a replica's own recovery of an instance at most eight
- * times. From then on, only every other attempt waits for the answers of all replicas. */
+ * A rival that keeps raising its ballot would outbid this replica each time that it waits. The Prepare of another
+ * replica delays a replica's own recovery of an instance at most eight times. From then on, only every other attempt
+ * waits for the answers of all replicas. */
 static void prepare_progress(struct epaxos *e, struct instance *i, struct effects *fx) {
     uint32_t replies = mask_count(i->p.replies);
     bool hurried = i->postponed == POSTPONED_MAX && i->attempts % 2;
@@ -252,9 +252,8 @@ static void merge_prepare(struct proposal *p, uint8_t from, uint8_t status, uint
     p->at = *at;
 }
 
-/* In earlier releases, a replica that reaches only a minority raises its ballot every half timeout: by up to 16 rounds
- * while another one backs off. It must not block the recovery. If a replica is refused again and again because of much
- * higher ballots, it raises its own ballot by 32 extra rounds. */
+/* A rival that raises its ballot while this replica backs off must not block the recovery. If a replica is refused
+ * again and again because of much higher ballots, it raises its own ballot by 32 extra rounds. */
 static uint64_t rounds_to_skip(const struct instance *i) {
     return i->attempts >= 2 && ballot_round(i->refused_by) > ballot_round(i->promised) + 2 ? 32 : 0;
 }
@@ -332,10 +331,7 @@ void recovery_on_prepare(struct epaxos *e, uint8_t from, const struct epaxos_mes
 
 void recovery_on_prepare_reply(struct epaxos *e, uint8_t from, const struct epaxos_message *m, struct effects *fx) {
     struct instance *i = epaxos_get(e, m->id);
-    if (!is_mine(i, m, PHASE_PREPARE)) {
-        e->old_pacing.stale_answers++;
-        return;
-    }
+    if (!is_mine(i, m, PHASE_PREPARE)) return;
     if (m->refused) {
         commit_give_way(e, i, m->ballot);
         return;

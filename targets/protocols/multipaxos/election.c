@@ -137,7 +137,7 @@ static bool sticks_to_leader(const struct multipaxos *p, uint8_t candidate) {
  * nothing about later ones. For example, ballot 5 hands over to a slow node, which prepares ballot 9. Meanwhile ballot
  * 7 is elected and takes a lease. Its acceptors must refuse ballot 9. */
 static bool is_released(const struct multipaxos *p) {
-    return p->promised <= p->handed_over || RELEASED_BUG(p, handover_ends_any_lease);
+    return p->promised <= p->handed_over || PLANTED_BUG(p, handover_ends_any_lease);
 }
 
 /* Builds a page of a promise: the accepted values from the requested slot on, as many as fit into one message.
@@ -289,14 +289,13 @@ void mp_hand_over(struct multipaxos *p, struct effects *fx) {
     mp_send(p, p->lead.transfer_to, &m, 0, fx);
 }
 
-/* The successor passes the message on before its prepare, so that the acceptors know which ballot has handed over. The
- * prepare itself cannot say so, because releases up to 0.3.0 refuse a new field. They ignore the copy. */
+/* The successor passes the message on before its prepare, so that the acceptors know which ballot has handed over. */
 void mp_on_handover(struct multipaxos *p, uint8_t from, const struct multipaxos_message *m, struct effects *fx) {
     if (m->ballot > p->handed_over) p->handed_over = m->ballot;
     bool is_successor = m->ballot == p->promised && p->role == ROLE_FOLLOWER && from == p->leader;
     if (!is_successor || p->installing || !mp_may_campaign(p)) return;
 
-    uint32_t others = OLD_RECORDING(p) ? 0 : other_places(&p->c) & ~(1u << from);
+    uint32_t others = other_places(&p->c) & ~(1u << from);
     EACH_PLACE(to, members_voting(&p->members) & others) mp_send(p, (uint8_t)to, m, 0, fx);
     mp_campaign(p, true, fx);
 }

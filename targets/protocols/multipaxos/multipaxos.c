@@ -162,7 +162,7 @@ static void on_message(struct multipaxos *p, uint8_t from, uint32_t incarnation,
     struct multipaxos_message m;
     if (!accept_message(&p->c, from, multipaxos_decode(bytes, &m), fx)) return;
     if (!is_heeded(p, from, incarnation, &m, fx)) return;
-    p->sender_incarnation = OLD_RECORDING(p) ? 0 : incarnation;
+    p->sender_incarnation = incarnation;
     if (!m.canvass) mp_heard(p, m.ballot);
     switch (m.kind) {
     case MULTIPAXOS_PREPARE: mp_on_prepare(p, from, &m, fx); break;

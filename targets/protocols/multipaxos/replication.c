@@ -113,8 +113,7 @@ void mp_on_heartbeat_timer(struct multipaxos *p, struct effects *fx) {
     EACH_PLACE(to, p->lead.peers) {
         struct peer *peer = &p->peers[to];
         struct sender *snapshot = &p->lead.members[to].snapshot;
-        if (chunk_is_due(snapshot, &p->c)) mp_send_chunk(p, (uint8_t)to, fx);
-        if (OLD_RECORDING(p)) snapshot->sent = false;
+        if (chunk_is_due(snapshot)) mp_send_chunk(p, (uint8_t)to, fx);
         peer->inflight = 0;
         if (peer->mark_round != UINT64_MAX) continue; /* still unanswered; a round trip may exceed a heartbeat */
         peer->mark = peer->next;

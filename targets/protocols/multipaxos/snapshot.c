@@ -15,7 +15,7 @@ static bool snapshot_due(const struct multipaxos *p) {
     if (p->applied == s->snapshot_index) return false;
     if (used > SLOTS_CROWDED) return true;
     if (serves_catch_up(p)) return p->applied - s->base > s->window / 2;
-    if (snapshot_bytes_due(&p->c, log_bytes_from(&s->log, s->compacted_at + 1))) return true;
+    if (snapshot_bytes_due(log_bytes_from(&s->log, s->compacted_at + 1))) return true;
     return (used > SLOTS_FULL && grown > (s->log.last - s->log.first) / 2) ||
            p->applied - s->snapshot_index >= p->c.snapshot_entries;
 }

@@ -75,7 +75,7 @@ static uint32_t value_bytes_max(const struct paxos *p) {
  * a batch that `shares` its value leaves room for others: two batches of 60 % would need two slots. */
 static void form_batch(struct paxos *p, bool shares) {
     struct queue *q = &p->queue;
-    uint32_t bytes_max = value_bytes_max(p) / (shares && !REPLAYS_0_4(p) ? majority_of(p->c.nodes) : 1);
+    uint32_t bytes_max = value_bytes_max(p) / (shares ? majority_of(p->c.nodes) : 1);
     struct reader r = {.data = q->bytes, .size = q->size, .offset = QUEUE_HEADER_BYTES};
     while (r.offset < r.size && q->batch_count + 1 < PAXOS_BATCH_MAX) {
         read_bytes(&r);

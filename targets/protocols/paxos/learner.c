@@ -47,7 +47,6 @@ static void fetch(struct paxos *p, uint8_t from, struct effects *fx) {
 }
 
 void px_on_chosen(struct paxos *p, uint8_t from, const struct paxos_message *m, struct effects *fx) {
-    repeats_set_upgraded(&p->repeats, from, m->answers_pings);
     if (p->installing) return;
     struct reader r = {.data = m->data.data, .size = m->data.size};
     uint64_t before = p->commit;
@@ -76,8 +75,7 @@ static struct bytes chosen_value(const struct paxos *p, uint64_t number, uint8_t
 }
 
 bool px_send_chosen(struct paxos *p, uint8_t to, uint64_t from_slot, struct effects *fx) {
-    struct paxos_message m = {.kind = PAXOS_CHOSEN, .slot = from_slot, .commit = p->commit};
-    m.answers_pings = !REPLAYS_0_4(p);
+    struct paxos_message m = {.kind = PAXOS_CHOSEN, .slot = from_slot, .commit = p->commit, .answers_pings = true};
     if (!px_may_send(p, to, &p->chosen_sending[from_slot % SENDINGS_KEPT], from_slot, fx)) return false;
 
     uint32_t half = p->c.limits.message_bytes_max;
@@ -122,10 +120,9 @@ void px_on_fetch(struct paxos *p, uint8_t from, const struct paxos_message *m, s
 }
 
 void px_on_gossip_timer(struct paxos *p, struct effects *fx) {
-    struct paxos_message m = {.kind = PAXOS_CHOSEN, .slot = p->commit + 1, .commit = p->commit};
-    m.answers_pings = !REPLAYS_0_4(p);
+    struct paxos_message m = {.kind = PAXOS_CHOSEN, .slot = p->commit + 1, .commit = p->commit, .answers_pings = true};
     bool awaits_chunk = p->fetched && p->receiver.offset && p->now < p->receive_deadline_ns;
-    if (!awaits_chunk || OLD_RECORDING(p) || backoff_is_due(&p->backoff)) p->fetched = false;
+    if (!awaits_chunk || backoff_is_due(&p->backoff)) p->fetched = false;
     p->queue.offered_to = 0;
     px_broadcast(p, &m, 0, fx);
     px_reads_ask_again(p, fx);
@@ -143,7 +140,7 @@ static bool snapshot_due(const struct paxos *p) {
     if (used > SLOTS_CROWDED) return true;
     uint64_t held = p->applied - s->base;
     if (p->now < p->serving_until_ns) return held > s->window / 4 * 3;
-    if (snapshot_bytes_due(&p->c, log_bytes_from(&s->log, s->compacted_at + 1))) return true;
+    if (snapshot_bytes_due(log_bytes_from(&s->log, s->compacted_at + 1))) return true;
     return (used > SLOTS_FULL && more) || p->applied - s->snapshot_index >= p->c.snapshot_entries ||
            held > s->window / 2;
 }

@@ -13,7 +13,7 @@ void px_broadcast(struct paxos *p, const struct paxos_message *m, uint64_t barri
 }
 
 bool px_may_send(struct paxos *p, uint8_t to, struct sending *s, uint64_t name, struct effects *fx) {
-    if (PLANTED_BUG(p, repeats_payloads) || REPLAYS_0_4(p)) return true;
+    if (PLANTED_BUG(p, repeats_payloads)) return true;
     struct recipients who = repeats_decide(&p->repeats, &p->c, s, name, (uint16_t)(1u << to), p->now);
     if (who.of_ping) px_send(to, &(struct paxos_message){.kind = PAXOS_PING, .round = p->repeats.stamp}, 0, fx);
     return who.of_message;

@@ -26,8 +26,8 @@ struct paxos_message {
     bool success; /* PROMISE, ACCEPTED: not refused */
     union {
         bool last;          /* SNAPSHOT: final chunk */
-        bool takes_offers;  /* PREPARE, ACCEPT: false if the proposer is of version 0.2.0 or older */
-        bool answers_pings; /* CHOSEN: false if the sender is of version 0.4.0 or older */
+        bool takes_offers;  /* PREPARE, ACCEPT: always set, because nodes of 0.7.0 read it */
+        bool answers_pings; /* CHOSEN: likewise */
     };
     uint8_t value_kind; /* PROMISE, ACCEPT: enum entry_kind */
     /* The slot concerned. CHOSEN: that of the first value. FETCH: the first one wanted. SNAPSHOT: its last slot.

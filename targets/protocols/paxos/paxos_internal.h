@@ -71,7 +71,6 @@ struct paxos {
     uint32_t backoffs;         /* refusals in a row */
     uint8_t rival;             /* the last other proposer that takes offers, or NODE_NONE */
     uint64_t rival_ns;         /* when it was last heard */
-    bool contended;            /* a replica that takes no offers has proposed since the last attempt */
     uint64_t stuck_at;         /* the commit point at the last check, and when it got there */
     uint64_t stuck_since_ns;
 

@@ -99,7 +99,6 @@ static void prepare(struct paxos *p, struct effects *fx) {
         return;
     }
     p->ballot = p->seen = ballot;
-    p->contended = false;
     p->own_written = fx->written;
     p->promises = p->accepts = 0;
     p->found_ballot = 0;
@@ -155,11 +154,7 @@ static void attempt(struct paxos *p, struct effects *fx) {
 void px_serve_batches(struct paxos *p, struct effects *fx) {
     if (p->installing) return;
     if (rival_remaining_ns(p)) px_offer(p, p->rival, fx);
-    if (p->proposer != PROPOSER_IDLE || !px_has_batches(p)) return;
-    if (p->contended) /* a replica that makes no offers needs a chance to win a slot */
-        wait_for(p, 1 + prng_below(&p->prng, 2 * p->rtt_ns + 1), fx);
-    else
-        attempt(p, fx);
+    if (p->proposer == PROPOSER_IDLE && px_has_batches(p)) attempt(p, fx);
 }
 
 void px_on_proposer_timer(struct paxos *p, struct effects *fx) {
@@ -260,13 +255,9 @@ void px_on_accepted(struct paxos *p, uint8_t from, const struct paxos_message *m
     count_accepts(p, fx);
 }
 
-/* Nodes of version 0.2.0 and older can be in the same cluster. They get no offers, because only a flag in a proposer's
- * prepare and accept messages asks for them. They apply a label as a malformed command, which changes nothing. After
- * such a node has proposed, the others wait for a random time before their next slot, so that it can win one. */
 void px_on_rival(struct paxos *p, uint8_t from, const struct paxos_message *m) {
-    p->rival = m->takes_offers ? from : NODE_NONE;
+    p->rival = from;
     p->rival_ns = p->now;
-    if (!m->takes_offers) p->contended = true;
     if (m->slot != p->commit + 1) return;
     if (p->slot != m->slot) {
         p->slot = m->slot;

@@ -255,10 +255,6 @@ static int check_meta(const struct config *c, struct bytes meta, struct error *e
  *| write without one, only while a correct replica has it from its client and is waiting for it. So such a request must
  *| reach f + 1 replicas. If it reaches only the primary, and its client gives up, the view changes.
  *|
- *| Replicas of releases 0.5.0 and 0.6.0 do not tolerate all lies, so count them as faulty if a node may lie. An
- *| upgraded replica checks all of a checkpoint that it fetches, unless f + 1 others are of release 0.5.0. With fewer,
- *| only replicas of later releases can vouch for a checkpoint, so one that is far behind needs f + 1 of them to be up.
- *|
  *| Channels and requests are assumed to be authentic, as they are in the simulator. `harrow node` does not authenticate
  *| them, its digests are not cryptographic, and `harrow kv` learns the protocol from the first node that answers. So
  *| this is for experiments, and does not stop an attacker. */

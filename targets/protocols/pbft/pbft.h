@@ -43,7 +43,7 @@ struct pbft_checkpoints { /* the set C */
 };
 
 /* The digest of a checkpoint is the store's state hash, which does not cover all of it. So replicas also compare its
- * struct seal (protocol.h). Release 0.5.0 has no seals, and accepts only a STATUS that ends before them. */
+ * struct seal (protocol.h). A STATUS may end before the seals. */
 struct pbft_holdings {
     struct pbft_checkpoints checkpoints;
     struct pbft_checkpoints seals; /* in place of the digests; see pbft_seal_word */
@@ -52,7 +52,7 @@ struct pbft_holdings {
 static inline uint64_t pbft_seal_word(struct seal s) {
     return (uint64_t)s.hash << 32 | s.size;
 }
-#define PBFT_KNOWS_SEALS (1u << MEMBERS_MAX) /* in `reports` of a STATUS, where release 0.5.0 ignores it */
+#define PBFT_KNOWS_SEALS (1u << MEMBERS_MAX) /* in `reports` of a STATUS; nodes of 0.7.0 send seals only then */
 
 struct pbft_status {
     bool active, suspects; /* the sender's view has started; it wants the next one */

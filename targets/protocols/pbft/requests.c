@@ -69,7 +69,7 @@ static bool needs_witnesses(const struct pbft *p, struct bytes command) {
 }
 
 static enum copy_effect effect_of_copy(const struct pbft *p, struct bytes command, struct effects *fx) {
-    bool is_trusting = p->weak == 1 || !fx->effect_of_copy || PLANTED_BUG(p, trusts_copies) || REPLAYS_0_6(p);
+    bool is_trusting = p->weak == 1 || !fx->effect_of_copy || PLANTED_BUG(p, trusts_copies);
     return is_trusting ? COPY_DOES_NOTHING : fx->effect_of_copy(fx, command);
 }
 
@@ -291,7 +291,7 @@ void pbft_requests_on_tick(struct pbft *p, struct effects *fx) {
 bool pbft_requests_are_witnessed(const struct pbft *p, struct bytes batch, struct effects *fx) {
     for (struct bytes command; pbft_batch_next(&batch, &command);) {
         if (!needs_witnesses(p, command) || PLANTED_BUG(p, skips_witnesses)) continue;
-        if (fx->is_outdated && !REPLAYS_0_6(p) && fx->is_outdated(fx, command)) continue;
+        if (fx->is_outdated && fx->is_outdated(fx, command)) continue;
         const struct waiting_request *r = find(&p->requests, command);
         if (!r || !is_vouched_for(p, r->witnesses)) return false;
     }

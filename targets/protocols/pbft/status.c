@@ -7,7 +7,7 @@
 
 void pbft_status_send(struct pbft *p, struct effects *fx) {
     struct pbft_holdings holdings = {p->meta.checkpoints, p->seals, pbft_seal_word(fx->snapshot_seal)};
-    struct pbft_message m = {PBFT_STATUS};
+    struct pbft_message m = {PBFT_STATUS, .data = bytes_of(&holdings, sizeof holdings)};
     m.status = (struct pbft_status){.active = p->meta.active,
                                     .suspects = p->suspicion.now,
                                     .executed = p->executed,
@@ -20,8 +20,6 @@ void pbft_status_send(struct pbft *p, struct effects *fx) {
                                     .reports = pbft_view_change_held(p) | PBFT_KNOWS_SEALS,
                                     .period = (uint16_t)p->meta.period};
     EACH_PLACE(i, other_places(&p->c)) {
-        bool knows_seals = p->peers[i].status.reports & PBFT_KNOWS_SEALS;
-        m.data = bytes_of(&holdings, knows_seals ? sizeof holdings : sizeof holdings.checkpoints);
         m.status.echo = p->peers[i].status.stamp;
         pbft_send(p, 1u << i, m, 0, fx);
     }
@@ -78,7 +76,7 @@ static void resend_slots(struct pbft *p, uint8_t to, uint64_t former_high, struc
 static void vote_for_stuck_peer(struct pbft *p, const struct pbft_message *status, struct effects *fx) {
     uint64_t n = status->status.executed + 1;
     struct pbft_slot *s = pbft_log_find(p, n);
-    if (!s || s->accepted || !s->committed || n > p->meta.top || REPLAYS_0_6(p)) return;
+    if (!s || s->accepted || !s->committed || n > p->meta.top) return;
     if (status->view != p->meta.view || !p->meta.active || !status->status.active || !status->status.suspects) return;
     s->proposed = s->committed;
     pbft_advance(p, n, n, fx);
@@ -87,7 +85,7 @@ static void vote_for_stuck_peer(struct pbft *p, const struct pbft_message *statu
 /* The replica keeps one STATUS for each sender. It believes what has been executed, which checkpoint is true and which
  * view has started only from f + 1 of them, and discards its log only on the word of 2f + 1. By itself, a faulty sender
  * can get pbft_resent_bytes_max and the reports of the view change. For its other claims, see suspicion.c (a later
- * view), pbft_checkpoint_on_tick (a restore) and must_do_without_seals (an old release). */
+ * view) and pbft_checkpoint_on_tick (a restore). */
 void pbft_status_on_message(struct pbft *p, uint8_t from, const struct pbft_message *m, struct effects *fx) {
     struct pbft_peer *peer = &p->peers[from];
     uint64_t former_high = peer->status.low + p->window;

@@ -8,15 +8,7 @@
 
 enum { PACE_DOUBLINGS_MAX = 4 }; /* a chunk may then take longer than the replica waits for a silent source */
 
-/* Whether so many replicas lack seals that a correct one is among them. Fewer could be liars who want no check. */
-static bool must_do_without_seals(const struct pbft *p) {
-    uint32_t count = 0;
-    EACH_PLACE(i, other_places(&p->c))
-        count += p->peers[i].status.period && !(p->peers[i].status.reports & PBFT_KNOWS_SEALS);
-    return count >= p->weak;
-}
-
-/* Whether f + 1 replicas have the checkpoint that `s` offers, with this seal unless that is 0. */
+/* Whether f + 1 replicas have the checkpoint that `s` offers, with this seal. */
 static bool offer_is_certified(const struct pbft *p, const struct pbft_status *s, uint64_t seal) {
     uint32_t count = 0;
     for (const struct pbft_peer *peer = p->peers; peer < p->peers + p->c.nodes; peer++) {
@@ -25,7 +17,7 @@ static bool offer_is_certified(const struct pbft *p, const struct pbft_status *s
         uint64_t its_digest =
             offers_it ? peer->status.offer_digest : pbft_checkpoint_digest(p, &has->checkpoints, s->offer);
         uint64_t its_seal = offers_it ? has->offer_seal : pbft_checkpoint_digest(p, &has->seals, s->offer);
-        count += its_digest == s->offer_digest && (!seal || its_seal == seal);
+        count += its_digest == s->offer_digest && its_seal == seal;
     }
     return s->offer_digest && s->offer % p->meta.period == 0 && count >= p->weak;
 }
@@ -43,8 +35,7 @@ static void begin_transfer(struct pbft *p, struct effects *fx) {
         if (s->offer <= p->executed || !pbft_hears(p, source)) continue;
 
         uint64_t seal = p->peers[source].holdings.offer_seal;
-        if (!offer_is_certified(p, s, seal)) seal = 0;
-        if (!seal && !(must_do_without_seals(p) && offer_is_certified(p, s, 0))) continue;
+        if (!seal || !offer_is_certified(p, s, seal)) continue;
         uint64_t deadline_ns = p->now + CATCH_UP_PATIENCE_TIMEOUTS * p->c.election_timeout_ns;
         p->transfer = (struct transfer){{.index = s->offer}, s->offer_digest, seal, p->now, deadline_ns, source};
         p->restoring = s->offer;
@@ -91,8 +82,8 @@ void pbft_transfer_on_fetch(struct pbft *p, uint8_t from, const struct pbft_mess
 static bool has_right_size(const struct pbft *p, const struct pbft_message *m) {
     uint64_t size = (uint32_t)p->transfer.seal, end = m->offset + m->data.size;
     if (PLANTED_BUG(p, unpaced_transfer)) return true;
-    if (m->last) return !size || end == size;
-    return m->data.size == p->c.limits.entry_bytes_max && (!size || end < size);
+    if (m->last) return end == size;
+    return m->data.size == p->c.limits.entry_bytes_max && end < size;
 }
 
 static bool completes_true_state(const struct pbft *p, const struct pbft_message *m, struct effects *fx) {
@@ -100,7 +91,7 @@ static bool completes_true_state(const struct pbft *p, const struct pbft_message
     struct seal seal;
     if (!fx->hash_received) return true;
     if ((fx->hash_received(fx, m->offset, m->data, &seal) | 1) != t->digest) return false;
-    return !t->seal || pbft_seal_word(seal) == t->seal || PLANTED_BUG(p, ignores_seal_hash);
+    return pbft_seal_word(seal) == t->seal || PLANTED_BUG(p, ignores_seal_hash);
 }
 
 /* Only the present source counts. A faulty one can make the replica store as many bytes as the true checkpoint has, and

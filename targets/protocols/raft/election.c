@@ -156,7 +156,7 @@ void election_on_request(struct raft *r, uint8_t from, const struct raft_message
  * too: a late one to an old pre-vote would otherwise let this follower vote while a lease rests on it. */
 void election_on_later_reply(struct raft *r, uint8_t from, uint64_t term, struct effects *fx) {
     assert(term > r->term);
-    if (r->role == ROLE_FOLLOWER && sticks_to_leader(r, from) && !RELEASED_BUG(r, reply_ends_stickiness)) return;
+    if (r->role == ROLE_FOLLOWER && sticks_to_leader(r, from) && !PLANTED_BUG(r, reply_ends_stickiness)) return;
     raft_become_follower(r, term, NODE_NONE, fx);
 }
 

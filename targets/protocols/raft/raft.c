@@ -91,7 +91,7 @@ static void on_message(struct raft *r, uint8_t from, uint32_t incarnation, struc
     struct raft_message m;
     if (!accept_message(&r->c, from, raft_message_decode(bytes, &m), fx)) return;
     if (PLANTED_BUG(r, ignores_incarnations)) incarnation = 0;
-    r->sender_incarnation = OLD_RECORDING(r) ? 0 : incarnation;
+    r->sender_incarnation = incarnation;
     switch (m.kind) {
     case RAFT_VOTE_REQUEST:
         if (r->role == ROLE_LEADER) membership_invite(r, from, incarnation);

@@ -70,9 +70,8 @@ void replication_on_timer(struct raft *r, struct effects *fx) {
     }
     EACH_PLACE(to, r->lead.peers) {
         struct member *member = &r->lead.members[to];
-        bool due = flow_on_heartbeat(&r->flows[to], member, &r->c); /* see struct backoff */
+        bool due = flow_on_heartbeat(&r->flows[to], member); /* see struct backoff */
         if (due || (PLANTED_BUG(r, repeats_chunks) && member->snapshot.wanted)) snapshot_send_chunk(r, (uint8_t)to, fx);
-        if (OLD_RECORDING(r)) member->snapshot.sent = false;
     }
     effect_timer(TIMER_HEARTBEAT, r->c.heartbeat_ns, fx);
     replication_new_round(r, fx);
@@ -119,8 +118,8 @@ void replication_on_append_reply(struct raft *r, uint8_t from, const struct raft
     if (m->term != r->term && !PLANTED_BUG(r, counts_old_replies)) return;
 
     /* Rounds begin again in each term. The refusal of an earlier term has the follower's term, and may answer a request
-     * from an earlier time that this replica led. Followers of release 0.3.0 or earlier echo its round. */
-    bool confirms = raft_reply_accepts_term(m) || RELEASED_BUG(r, refusal_confirms_round);
+     * from an earlier time that this replica led. */
+    bool confirms = raft_reply_accepts_term(m) || PLANTED_BUG(r, refusal_confirms_round);
     on_contact(r, from, confirms ? m->round : 0, fx);
 
     if (m->success)
@@ -182,8 +181,8 @@ static bool follower_accept_leader(struct raft *r, uint8_t from, const struct ra
 
 static void reject(struct raft *r, uint8_t from, const struct raft_message *m, struct effects *fx) {
     struct raft_message reply = {.kind = RAFT_APPEND_REPLY, .term = r->term, .rejected = m->index};
-    /* A leader of release 0.3.0 or earlier counts the round of a refusal, so it must not get one of another term. */
-    if (m->term == r->term || RELEASED_BUG(r, refusal_confirms_round)) reply.round = m->round;
+    /* Rounds begin again in each term, so one of another term means nothing. */
+    if (m->term == r->term || PLANTED_BUG(r, refusal_confirms_round)) reply.round = m->round;
     if (m->term == r->term) { /* the hint: where our log may meet the leader's (5.3, the last paragraphs) */
         reply.index = log_meeting_point(&r->log, m->index, m->log_term);
         reply.log_term = log_term(&r->log, reply.index);

@@ -18,7 +18,7 @@ void vr_transfer_from(struct vr *v, uint8_t source) {
 void vr_transfer_ask(struct vr *v, struct effects *fx) {
     struct transfer *t = &v->transfer;
     if (t->source == NODE_NONE || v->log.installing || v->now < t->retry_ns) return;
-    bool awaits_chunk = t->retry_ns && v->log.receiver.offset && !OLD_RECORDING(v);
+    bool awaits_chunk = t->retry_ns && v->log.receiver.offset;
     if (awaits_chunk && !backoff_is_due(&t->backoff)) { /* a chunk may take much longer */
         t->retry_ns = v->now + v->c.heartbeat_ns;
         return;

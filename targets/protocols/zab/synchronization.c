@@ -62,7 +62,7 @@ void zab_synchronization_on_tick(struct zab *z, uint8_t to, struct effects *fx) 
     struct learner *l = &z->learners[to];
     if (l->stage == STAGE_REPORTED)
         synchronize(z, to, fx);
-    else if (flow_on_heartbeat(&l->flow, &z->lead.members[to], &z->c))
+    else if (flow_on_heartbeat(&l->flow, &z->lead.members[to]))
         send_chunk(z, to, fx);
     else if (l->stage == STAGE_RECEIVING && learner_streams(l))
         send_new_leader(z, to, fx);

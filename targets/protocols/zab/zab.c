@@ -43,7 +43,6 @@ void zab_become(struct zab *z, enum zab_state state, uint8_t leader, struct effe
     leadership_begin(&z->lead, z->now);
     /* A late answer to an earlier sync must not fit a new one, not even after a restart. */
     if (state == ZAB_FOLLOWING) z->lead.round = z->lead.round_confirmed = prng_below(&z->prng, UINT64_C(1) << 60);
-    if (OLD_RECORDING(z) && !z->log.installing) z->log.receiver = (struct receiver){0};
     z->state = (uint8_t)state;
     z->leader = leader;
     z->stands = z->newleader_waits = false;

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # `harrow node` as real processes on loopback that join and leave. HARROW names the program. With the argument
-# check-all, a cluster also grows and shrinks under load, and one is upgraded from each release since c98ebd1.
+# check-all, a cluster also grows and shrinks under load, and one is upgraded from the last release.
 # Tier: check real-time
 # Tier: weekly real-time includes-lower check-all
 # shellcheck disable=SC2317
@@ -83,7 +83,7 @@ check_usage() {
 check_joining() {
     for n in 1 2 3; do found $n --record "recording$n"; done
     soon "three founders serve" kv put greeting hello
-    expect_none "their folders do not lock out earlier releases" "$(find data* -name member -o -name lock -type d)"
+    expect_none "their folders record no change" "$(find data* -name member)"
     fails "a stranger cannot be removed" 1 'n9 is not a member' kv member remove 9 --timeout 60
     fails "a node must run before it is added" 2 'nothing was changed.*start the new node first' \
         kv member add "$(peer 4)" --timeout 0.3
@@ -207,31 +207,6 @@ check_resizing() {
     soon "and the benchmark writes it again" kv get k0
 }
 
-check_upgrade() { # the program of a release with a fixed membership
-    local n
-    found 1
-    for n in 2 3; do program=$1 found $n; done
-    soon "two releases serve together" kv put greeting hello
-    soon "the new one leads" kv transfer 1
-    soon "a change is refused" prints 'refused: .*earlier release' kv member remove 3
-    soon "an old node leads" kv transfer 2
-    soon "and a change is still refused" prints 'refused: .*earlier release' kv member remove 3
-    end 1
-    program=$1 found 1
-    soon "until then, a node can be downgraded" kv transfer 1
-    for n in 1 2 3; do
-        end $n
-        found $n
-        soon "n$n is upgraded" kv transfer $n
-    done
-    newcomer 4 --join "$(peer 1)"
-    soon "then a node joins" has_members "n1:voter n2:voter n3:voter n4:voter"
-    expect_found "an old client still works" '^hello$' "$("$1" kv get greeting --timeout 60 2>&1)"
-    soon "n1 has seen the change" test -d data1/lock
-    end 1
-    harrow=$1 fails "the old release refuses the folder" 2 'file lock' node --id 1 --peers "$(peer 1)" --data data1
-}
-
 check_single_founder() {
     launch 1 --peers "$(peer 1)" --clients "$(client 1)"
     soon "$protocol: one founder serves" kv put greeting hello
@@ -253,36 +228,7 @@ check_single_founder() {
     expect_found "the new node has its data" '^hello$' "$(kv get greeting)"
 }
 
-# An old node that is down during a change gets no messages afterwards, until it is upgraded.
-check_absent_old_node() { # the program of a release with a fixed membership
-    for n in 1 2; do found $n; done
-    newcomer 4 --join "$(peer 1)"
-    soon "a node joins while a founder is down" has_members "n1:voter n2:voter n3:voter n4:voter"
-    program=$1 found 3
-    soon "the old release closes its peers' connections" grep 'a frame of an unknown type' log3
-    expect_found "and gets no entry" '"last": ?0,' "$(kv status --json --nodes "$(client 3)")"
-    end 3
-    found 3
-    soon "after its upgrade it catches up" kv transfer 3
-}
-
-check_refusal_in_a_run() { # the program of a release with a fixed membership
-    local status=0
-    echo 'return { nodes = 3, time = 30, workload = register { rate = 100 }, nemesis = function(cluster)
-      sleep(2)
-      local outcome, _, reason = cluster:add()
-      expect("old nodes refuse", outcome == "refused" and reason:find("earlier release") ~= nil)
-      operator.upgrade { to = "bin=default", after = 0, down = 0.1, pause = 0.1 }(cluster)
-      expect("upgraded nodes accept", cluster:add() == "done")
-    end }' >upgrade.lua
-    timeout 300 "$harrow" run upgrade.lua --world local --target "raft:bin=$1" --no-report >out.txt 2>err.txt ||
-        status=$?
-    expect_found "in a run, old nodes refuse a change, and upgraded ones accept it" 'expectations +valid +2 held' \
-        "$(cat out.txt err.txt)"
-    expect_valid "that run is valid"
-}
-
-check_mixed_cluster() { # the program of a release that can change its members
+check_mixed_cluster() { # the program of the last release
     found 1
     for n in 2 3; do program=$1 found $n; done
     soon "$protocol: two releases serve together" kv put greeting hello
@@ -320,23 +266,11 @@ for name in raft multipaxos; do
 done
 begin multipaxos
 check_single_founder
-mapfile -t releases < <(sed -n '/^c98ebd1 /,$s/ .*//p' "$tree/packaging/releases") # docs/reference/releases.md
-for release in "${releases[@]}"; do
-    old=$("$tree/packaging/build-release.sh" "$release") # a failed build ends the test
-    if [ -z "$old" ]; then
-        skip "an upgrade from $release: git's history lacks that release"
-    elif [ "$release" = c98ebd1 ]; then
-        begin raft
-        check_upgrade "$old"
-        begin raft
-        check_absent_old_node "$old"
-        begin raft
-        check_refusal_in_a_run "$old"
-    else
-        for name in raft multipaxos; do
-            begin $name
-            check_mixed_cluster "$old"
-        done
-    fi
+release=$(tail -n 1 "$tree/packaging/releases" | cut -d ' ' -f 1)
+old=$("$tree/packaging/build-release.sh" "$release") # a failed build ends the test
+[ -n "$old" ] || { skip "an upgrade from $release: git's history lacks that release" && finish; }
+for name in raft multipaxos; do
+    begin $name
+    check_mixed_cluster "$old"
 done
 finish

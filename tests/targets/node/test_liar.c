@@ -3,6 +3,7 @@
  * FUZZ_SECONDS=600 makes it long, the name of a test runs that one alone. */
 /* Tier: ci real-time no-valgrind */
 #include "base/clock.h"
+#include "targets/node/identity.h"
 #include "targets/protocols/raft/raft.h"
 #include "tests/support.h"
 #include "tests/targets/node/live_node.h"
@@ -79,6 +80,13 @@ static void transmit(struct liars *x, int i, struct bytes b) {
     }
 }
 
+/* It names no directory, so the node need not have met this peer. */
+static void append_identity(struct buffer *out, uint8_t place) {
+    struct identity id = {.cluster = node_cluster_id("abuse"), .protocol = "raft", .place = place};
+    uint8_t payload[IDENTITY_BYTES_MAX];
+    wire_append(out, WIRE_IDENTITY, &(struct bytes){payload, identity_encode(&id, payload)}, 1);
+}
+
 static void say(struct liars *x, int i, const struct raft_message *m) {
     static uint8_t bytes[WIRE_PAYLOAD_MAX];
     struct buffer out = {0};
@@ -86,6 +94,7 @@ static void say(struct liars *x, int i, const struct raft_message *m) {
         x->fds[i] = live_reach(&x->node.o.peers[0]);
         x->lies[i] = 0;
         x->connections++;
+        append_identity(&out, (uint8_t)(i + 1));
         live_append_hello(&out, node_cluster_id("abuse"), (uint8_t)(i + 1), 0, "raft");
     }
     if (x->fds[i] < 0) return;
@@ -336,6 +345,7 @@ static void hellos_that_are_not_true_are_refused(void **state) {
                   {1, 1, "abuse", "raft", "HELLO for another node"},
                   {1, NODE_NONE, "abuse", "raft", "HELLO for another node"},
                   {1, 0, "another", "raft", "from another cluster; --cluster must"},
+                  {1, 0, "abuse", "raft", "HELLO without an identity"},
                   {1, 0, "abuse", "paxos", "with another protocol; --protocol must"}};
     struct liars x;
     begin(&x, 1);

@@ -445,14 +445,10 @@ static void a_leader_is_at_most_eight_instances_ahead_of_its_disk(void **state) 
     step_free(c);
 }
 
-/* Returns how many messages A sends B for three requests in one turn. */
-static size_t messages_of_a_turn(bool takes_batches) {
+static void a_turn_is_one_message(void **state) {
     struct step_cluster *c = dialogue(3, NULL);
     step_propose(c, A, 1, "first");
     step_settle(c);
-    uint8_t bytes[64];
-    struct epaxos_message m = {.kind = EPAXOS_STATE, .takes_batches = takes_batches};
-    step_receive(c, A, B, bytes_of(bytes, epaxos_message_encode(&m, 3, bytes, sizeof bytes)));
     struct step_node *n = &c->node[A];
     n->fx.more_events = true;
     for (uint64_t token = 2; token <= 4; token++) step_propose(c, A, token, "more");
@@ -466,13 +462,8 @@ static size_t messages_of_a_turn(bool takes_batches) {
     }
     step_deliver(c, A, B);
     assert_int_equal(step_in_flight(c, B, A), 3);
+    assert_int_equal(sent, 1);
     step_free(c);
-    return sent;
-}
-
-static void a_turn_is_one_message_except_to_earlier_releases(void **state) {
-    assert_int_equal(messages_of_a_turn(true), 1);
-    assert_int_equal(messages_of_a_turn(false), 3);
 }
 
 static size_t count_in_flight(const struct step_cluster *c, uint8_t from, uint8_t to, uint8_t kind) {
@@ -487,25 +478,16 @@ static void ticks_after(struct step_cluster *c, uint8_t node, uint64_t ns) {
     step_event(c, node, (struct event){.kind = EVENT_TIMER, .timer = {.id = 0}});
 }
 
-/* Tells a replica that another one runs release 0.4.0. */
-static void hears_of_old_release(struct step_cluster *c, uint8_t node, uint8_t old) {
-    uint8_t bytes[128];
-    struct epaxos_message m = {.kind = EPAXOS_STATE, .takes_batches = true};
-    step_receive(c, node, old, bytes_of(bytes, epaxos_message_encode(&m, c->nodes, bytes, sizeof bytes)));
-}
-
 static void a_proposal_is_repeated_only_when_it_is_known_to_be_lost(void **state) {
     const uint64_t timeout_ns = step_config().election_timeout_ns;
     struct step_cluster *c = dialogue(3, NULL);
     step_propose(c, A, 1, "first");
     step_settle(c);
-    hears_of_old_release(c, A, C);
     step_propose(c, A, 2, "slow");
-    for (size_t copies = 2; copies <= 4; copies++) {
+    for (size_t timeouts = 0; timeouts < 3; timeouts++) {
         ticks_after(c, A, timeout_ns);
         assert_int_equal(count_in_flight(c, A, B, EPAXOS_PREACCEPT), 1);
-        assert_int_equal(count_in_flight(c, A, C, EPAXOS_PREACCEPT), copies); /* C would not answer a ping */
-        assert_int_equal(count_in_flight(c, A, C, EPAXOS_PING), 0);
+        assert_int_equal(count_in_flight(c, A, C, EPAXOS_PREACCEPT), 1);
     }
     step_free(c);
 
@@ -552,23 +534,6 @@ static void commands_are_executed_while_conflicting_ones_keep_arriving(void **st
     assert_true(proposes_pruned(pruning, A, "later"));
     step_free(pruning);
     step_free(waiting);
-}
-
-/* C runs release 0.4.0: its messages lack the flag. */
-static void nothing_is_pruned_while_a_replica_runs_an_earlier_release(void **state) {
-    struct config config = step_config();
-    struct step_cluster *c = step_new(&epaxos_protocol, 3, &config, 1);
-    c->node[C].config.recording_of_0_4 = true;
-    step_restart(c, C);
-    c->latency_ns = 5 * NS_PER_MS;
-    for (uint64_t token = 1; token <= 180; token++) {
-        step_propose(c, (uint8_t)(token % 3), token, "same");
-        step_run(c, NS_PER_MS);
-    }
-    step_run(c, NS_PER_S);
-    step_expect_agreement(c);
-    assert_false(proposes_pruned(c, A, "later"));
-    step_free(c);
 }
 
 /* Each of two leaders commits a command that depends on the other's, and both commits are lost. */
@@ -714,10 +679,9 @@ int main(void) {
         cmocka_unit_test(a_restarted_leader_uses_no_number_twice),
         cmocka_unit_test(a_restarted_leader_does_not_deny_what_it_forgot),
         cmocka_unit_test(a_leader_is_at_most_eight_instances_ahead_of_its_disk),
-        cmocka_unit_test(a_turn_is_one_message_except_to_earlier_releases),
+        cmocka_unit_test(a_turn_is_one_message),
         cmocka_unit_test(a_proposal_is_repeated_only_when_it_is_known_to_be_lost),
         cmocka_unit_test(commands_are_executed_while_conflicting_ones_keep_arriving),
-        cmocka_unit_test(nothing_is_pruned_while_a_replica_runs_an_earlier_release),
         cmocka_unit_test(lost_commits_are_fetched_before_any_recovery),
         cmocka_unit_test(a_restarted_replica_asks_for_the_proposals_that_it_missed),
         cmocka_unit_test(two_replicas_do_not_both_forget_what_the_other_lacks),

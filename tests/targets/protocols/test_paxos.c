@@ -97,9 +97,8 @@ static void duelling_proposers_come_to_an_end(void **state) {
     }
 }
 
-static void receive_prepare(struct step_cluster *c, uint8_t to, uint8_t from, uint64_t slot, bool takes_offers) {
+static void receive_prepare(struct step_cluster *c, uint8_t to, uint8_t from, uint64_t slot) {
     struct paxos_message m = {.kind = PAXOS_PREPARE, .slot = slot, .ballot = ballot_of(1, from)};
-    m.takes_offers = takes_offers;
     receive(c, to, from, &m);
 }
 
@@ -119,7 +118,7 @@ static void waiting_requests_of_all_replicas_share_a_slot(void **state) {
 
 static void a_late_offer_of_a_chosen_batch_is_dropped(void **state) {
     struct step_cluster *c = cluster(3, 15);
-    receive_prepare(c, 1, 0, 1, true);
+    receive_prepare(c, 1, 0, 1);
     step_propose(c, 1, 1, "once");
     struct paxos_message offer = last_message(c, 1, 0);
     assert_int_equal(offer.kind, PAXOS_OFFER);
@@ -145,23 +144,11 @@ static void a_late_offer_of_a_chosen_batch_is_dropped(void **state) {
 static void a_replica_proposes_itself_if_its_offer_is_lost(void **state) {
     struct step_cluster *c = cluster(3, 16);
     step_isolate(c, 0, true);
-    receive_prepare(c, 1, 0, 1, true);
+    receive_prepare(c, 1, 0, 1);
     step_propose(c, 1, 1, "lost");
     assert_int_equal(last_message(c, 1, 0).kind, PAXOS_OFFER);
     step_run(c, step_config().election_timeout_ns);
     assert_int_equal(step_answer(c, 1, 1)->status, STATUS_OK);
-    step_free(c);
-}
-
-static void a_proposer_of_an_older_version_gets_no_offers(void **state) {
-    struct step_cluster *c = cluster(3, 17);
-    step_isolate(c, 0, true);
-    receive_prepare(c, 1, 0, 1, false);
-    step_propose(c, 1, 1, "own");
-    assert_int_equal(c->sent[PAXOS_PREPARE], 0); /* the other gets time to finish */
-    step_run(c, NS_PER_S);
-    assert_int_equal(step_answer(c, 1, 1)->status, STATUS_OK);
-    assert_int_equal(c->sent[PAXOS_OFFER], 0);
     step_free(c);
 }
 
@@ -416,7 +403,6 @@ int main(void) {
         cmocka_unit_test(waiting_requests_of_all_replicas_share_a_slot),
         cmocka_unit_test(a_late_offer_of_a_chosen_batch_is_dropped),
         cmocka_unit_test(a_replica_proposes_itself_if_its_offer_is_lost),
-        cmocka_unit_test(a_proposer_of_an_older_version_gets_no_offers),
         cmocka_unit_test(a_command_may_look_like_a_label),
         cmocka_unit_test(the_value_of_the_highest_ballot_is_proposed),
         cmocka_unit_test(an_abandoned_slot_is_decided),

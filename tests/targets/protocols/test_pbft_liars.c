@@ -229,14 +229,14 @@ static bool n2_changes_history(struct cluster *c, uint8_t from, uint8_t to, stru
     return true;
 }
 
-static void speak_like_old_release(struct pbft_message *m) {
+static void hide_seals(struct pbft_message *m) {
     if (m->kind != PBFT_STATUS) return;
     m->status.reports &= (uint16_t)~PBFT_KNOWS_SEALS;
     m->data.size = sizeof(struct pbft_checkpoints);
 }
 
-static bool n2_also_claims_to_be_old(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message *m) {
-    if (from == N2) speak_like_old_release(m);
+static bool n2_also_hides_its_seals(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message *m) {
+    if (from == N2) hide_seals(m);
     return n2_changes_history(c, from, to, m);
 }
 
@@ -255,21 +255,8 @@ static bool n4_knows_truth(const char *bug, censor *lie) {
 
 static void a_checkpoint_with_a_false_history_is_refused(void **state) {
     assert_true(n4_knows_truth(NULL, n2_changes_history));
-    assert_true(n4_knows_truth(NULL, n2_also_claims_to_be_old));
+    assert_true(n4_knows_truth(NULL, n2_also_hides_its_seals));
     assert_false(n4_knows_truth("pbft/false-history", n2_changes_history));
-}
-
-static bool n1_and_n2_are_old(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message *m) {
-    if (from <= N2) speak_like_old_release(m);
-    if (to <= N2 && m->kind == PBFT_STATUS) assert_int_equal(m->data.size, sizeof(struct pbft_checkpoints));
-    return true;
-}
-
-static void replicas_without_seals_can_supply_a_checkpoint(void **state) {
-    struct cluster *c = with_n4_behind(NULL, n1_and_n2_are_old);
-    c->isolated = 1u << N3;
-    assert_true(is_served(c, write_of("v"), 10));
-    cluster_free(c);
 }
 
 static bool n2_sends_empty_chunks(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message *m) {
@@ -751,7 +738,6 @@ static void no_old_message_changes_the_state_or_the_view(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_checkpoint_with_a_false_history_is_refused),
-        cmocka_unit_test(replicas_without_seals_can_supply_a_checkpoint),
         cmocka_unit_test(a_source_cannot_drag_out_a_transfer),
         cmocka_unit_test(a_liar_cannot_keep_old_checkpoints_on_offer),
         cmocka_unit_test(reports_for_a_far_view_do_not_displace_real_ones),
