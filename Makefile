@@ -99,7 +99,7 @@ say = @printf '  %-5s %s\n' $(1) $@
 
 .DELETE_ON_ERROR:
 .SECONDARY:
-.PHONY: all program libraries deps demo check check-changed check-ci check-all test bench install uninstall format \
+.PHONY: all program libraries deps demo check check-changed check-all test bench install uninstall format \
 	lint fuzz fuzz-smoke valgrind dist deb clean help check-systems objects unit-tests fuzzers variants bench-compare \
 	check-nightly coverage FORCE
 
@@ -130,12 +130,10 @@ $(BUILD)/obj/hot.o: $(hot_parts) $(BUILD)/hot-files
 	$(call say,LTO)
 	$(Q)$(compile) -r -nostdlib -flinker-output=nolto-rel -o $@ $(hot_parts)
 
-# One object that exports only the names in harrow-check.h, so that no other name clashes with a user's. Where
-# there is a static zlib, the object includes it, because the first release was linked without -lz.
-static_zlib = $(filter /%,$(shell $(CC) -print-file-name=libz.a))
+# One object that exports only the names in harrow-check.h, so that no other name clashes with a user's.
 $(BUILD)/obj/libharrow-check.o: $(call object_of,$(check_library_sources)) $(BUILD)/files
 	$(call say,LD)
-	$(Q)$(CC) -r -nostdlib -o $@ $(filter %.o,$^) $(static_zlib) && \
+	$(Q)$(CC) -r -nostdlib -o $@ $(filter %.o,$^) && \
 		$(OBJCOPY) --localize-hidden --wildcard --keep-global-symbol='harrow_*' $@
 
 $(check_library): $(BUILD)/obj/libharrow-check.o
@@ -256,9 +254,6 @@ check: ## the tests for each commit; TIER=ci adds the longer tests, linters, san
 
 check-changed: deps ## the tests of the directories that the current work touches, also the longer ones
 	$(call run_tests,) changed
-
-check-ci: # an alias
-	@$(MAKE) --no-print-directory check TIER=ci
 
 check-nightly: ## for each night: more tests, fresh seeds, and a seventh of the slowest tests
 check-all: ## before a release: all tests at their full size; it resumes after an interruption

@@ -1,6 +1,7 @@
 /* The table of the kinds of cause, and the texts that follow from an id. */
 #include "base/causes.h"
 
+#include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,16 +24,55 @@ void format_cause(char *text, size_t size, const char *format, ...) {
     free(whole);
 }
 
-struct cause_text cause_kind_wording(enum cause_kind kind, const char *detail) {
-    struct cause_text out = {""};
-    const char *wording = cause_rows[kind].wording, *gap = strstr(wording, "%s");
-    if (strncmp(wording, "a %s", 4) == 0 && *detail && strchr("aeiou", *detail))
-        string_append(out.text, sizeof out.text, "an %s%s", detail, gap + 2);
-    else if (gap)
-        string_append(out.text, sizeof out.text, "%.*s%s%s", (int)(gap - wording), wording, detail, gap + 2);
-    else
-        string_append(out.text, sizeof out.text, "%s", wording);
-    return out;
+/* Returns the size of a line number such as ":63" at this point of the text, or 0. It follows the name of a file. */
+static size_t line_number_size(const char *text, const char *at) {
+    if (at == text || at[-1] == ' ' || *at != ':' || !isdigit((unsigned char)at[1])) return 0;
+    size_t size = 1 + strspn(at + 1, "0123456789");
+    return strchr(":, ", at[size]) ? size : 0;
+}
+
+static size_t address_size(const char *at) {
+    static const char start[] = "+0x";
+    return strncmp(at, start, strlen(start)) ? 0 : strlen(start) + strspn(at + strlen(start), "0123456789abcdef");
+}
+
+char *without_positions(const char *text, bool drops_addresses) {
+    char *copy = xstrdup(text), *to = copy;
+    for (const char *at = text; *at;) {
+        size_t dropped = line_number_size(text, at) + (drops_addresses ? address_size(at) : 0);
+        if (!dropped) *to++ = *at;
+        at += dropped ? dropped : 1;
+    }
+    *to = 0;
+    return copy;
+}
+
+bool has_line_and_message(const char *text) {
+    const char *at = text;
+    while (*at && !line_number_size(text, at)) at++;
+    const char *separator = strstr(at, ": ");
+    return separator && separator[2];
+}
+
+/* Ids never change between releases. A long detail has always been cut as if its kind's wording stood before it. */
+constexpr size_t KIND_AND_DETAIL_BYTES = 232;
+constexpr size_t CHECK_KIND_AND_DETAIL_BYTES = 256;
+
+static int size_before_detail(enum cause_kind kind) {
+    return cause_rows[kind].wording ? (int)strcspn(cause_rows[kind].wording, "%") : 0;
+}
+
+size_t cause_detail_bytes(enum cause_kind kind) {
+    return KIND_AND_DETAIL_BYTES - (size_t)size_before_detail(kind);
+}
+
+void format_crash(char id[CAUSE_BYTES], const char *check, enum cause_kind kind, const char *place) {
+    char whole[CHECK_KIND_AND_DETAIL_BYTES], *lasting = without_positions(place, true);
+    int size = size_before_detail(kind);
+    format_cause(whole, sizeof whole, "%s: %.*s%s", check, size, size ? cause_rows[kind].wording : "", lasting);
+    const char *detail = whole + strnlen(whole, strlen(check) + strlen(": ") + (size_t)size);
+    format_cause(id, CAUSE_BYTES, "%s/%s: %s", check, cause_rows[kind].id, detail);
+    free(lasting);
 }
 
 struct parsed_id {
@@ -56,13 +96,9 @@ const char *cause_title(const char *id) {
     return p.slash ? cause_rows[p.kind].title : NULL;
 }
 
-struct cause_text cause_wording(const char *id) {
+const char *cause_detail(const char *id) {
     struct parsed_id p = parse(id);
-    struct cause_text out, kind = {""};
-    if (p.slash) kind = cause_kind_wording(p.kind, p.end + strnlen(p.end, strlen(": ")));
-    int before = (int)(p.slash ? (size_t)(p.slash - id) : strlen(id));
-    format_cause(out.text, WORDING_BYTES, "%.*s%s%s", before, id, *kind.text ? ": " : "", kind.text);
-    return out;
+    return p.slash ? p.end + strnlen(p.end, strlen(": ")) : "";
 }
 
 struct cause_text cause_label(const char *id) {
@@ -71,10 +107,6 @@ struct cause_text cause_label(const char *id) {
     string_append(out.text, sizeof out.text, "%s", id);
     if (title) string_append(out.text, sizeof out.text, " (%s)", title);
     return out;
-}
-
-bool cause_is(const char *id, const char *stored) {
-    return strcmp(id, stored) == 0 || strcmp(cause_wording(id).text, stored) == 0;
 }
 
 bool cause_is_named_in(const char *id, const char *text) {

@@ -97,7 +97,6 @@ void result_note(struct check_result *out, enum note_kind kind, const char *form
 
 void result_cause(struct check_result *out, enum cause_kind kind, const char *detail) {
     format_cause(out->cause, sizeof out->cause, "%s%s%s", cause_rows[kind].id, *detail ? ": " : "", detail);
-    snprintf(out->anomaly, sizeof out->anomaly, "%.*s", (int)ANOMALY_BYTES - 1, cause_kind_wording(kind, detail).text);
 }
 
 void result_mark_table(struct check_result *out, const struct buffer *text) {

@@ -146,16 +146,16 @@ struct check_result { /* every check initialises this itself */
     uint32_t *ops;
     uint32_t ops_count;
     bool maybe_fewer;
-    char cause[CAUSE_BYTES];     /* for an invalid verdict: the id of its cause, after the slash; may be "" */
-    char anomaly[ANOMALY_BYTES]; /* the wording of that; runs of earlier releases have stored only this */
-    char crash[CAUSE_BYTES];     /* for a crash: an id with its check, which other checks may share; else "" */
-    uint32_t violations;         /* for an invalid verdict: a bit for each kind of violation, the worst lowest */
-    struct picture *picture;     /* for an invalid verdict; may be NULL; owned */
-    uint64_t judged;             /* the evidence for a valid verdict */
-    const char *judged_what;     /* a constant plural noun, such as "reads"; NULL if the check has not counted */
-    bool is_note;                /* it informs, and claims nothing about the system, so it needs no evidence */
-    bool is_custom;              /* it is a function of the scenario, whose name may be that of a built-in check */
-    struct left_out *left_out;   /* owned */
+    char cause[CAUSE_BYTES];   /* for an invalid verdict: the id of its cause, after the slash; may be "" */
+    char crash[CAUSE_BYTES];   /* for a crash: an id with its check, which other checks may share; else "" */
+    char place[CAUSE_BYTES];   /* the name of that crash, with its line numbers; not stored */
+    uint32_t violations;       /* for an invalid verdict: a bit for each kind of violation, the worst lowest */
+    struct picture *picture;   /* for an invalid verdict; may be NULL; owned */
+    uint64_t judged;           /* the evidence for a valid verdict */
+    const char *judged_what;   /* a constant plural noun, such as "reads"; NULL if the check has not counted */
+    bool is_note;              /* it informs, and claims nothing about the system, so it needs no evidence */
+    bool is_custom;            /* it is a function of the scenario, whose name may be that of a built-in check */
+    struct left_out *left_out; /* owned */
     uint32_t left_out_count;
     const char *consistency; /* a constant: the consistency model of a check of transactions; else NULL */
     bool has_period;         /* see result_period */
@@ -217,7 +217,7 @@ void result_caveat(struct check_result *out, const char *format, ...) PRINTF_LIK
 /* The same, for a clause that suites and hunts must show, too. */
 void result_note(struct check_result *out, enum note_kind kind, const char *format, ...) PRINTF_LIKE(3, 4);
 /* Names the kind of violation. Hunts group failures by it, and shrinking keeps it. So the detail, which is "" for most
- * kinds, must not contain keys, values, nodes or times. It may be a part of out->anomaly. */
+ * kinds, must not contain keys, values, nodes or times. */
 void result_cause(struct check_result *out, enum cause_kind kind, const char *detail);
 /* Returns whether a part of a history has the worst violation of the whole, and none that the whole lacks. */
 bool violations_alike(uint32_t of_whole, uint32_t of_part);

@@ -11,10 +11,11 @@ static bool compares(const struct history *h, uint16_t f, struct value argument)
     return operation_compares(f);
 }
 
-/* An operation that harrow does not know needs the exact word, or what a recipe passes on from the bundled store. */
+/* The second form is that of the bundled store. Other reasons with the word, such as "cluster ID mismatch", are
+ * refusals. */
 static bool means_mismatch(const struct history *h, uint16_t f, struct value argument, const char *reason) {
-    if (f >= OP_CUSTOM) return strcmp(reason, "mismatch") == 0 || strcmp(reason, "cas mismatch") == 0;
-    return strstr(reason, "mismatch") && compares(h, f, argument);
+    bool says_so = strcmp(reason, "mismatch") == 0 || strcmp(reason, "cas mismatch") == 0;
+    return says_so && (f >= OP_CUSTOM || compares(h, f, argument));
 }
 
 static bool names_wrong_step(const char *reason) {

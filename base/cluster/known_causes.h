@@ -8,7 +8,7 @@
 
 struct known_cause {
     const char *name; /* such as the address of an issue */
-    const char *text; /* occurs in the id of the cause, or in its wording */
+    const char *text; /* the id of the cause, or a part of its detail */
     uint32_t nodes;   /* those of the service that has this entry; 0 for the whole target */
 };
 
@@ -17,10 +17,6 @@ struct known_causes {
     size_t count;
 };
 
-/* Returns a copy of the name of a crash without its line numbers and addresses, which change with each edit of the
- * program. "log.c:63 in append, from server+0x1a2b" becomes "log.c in append, from server". */
-char *without_positions(const char *name);
-
-/* Returns the mask of the entries that match a failure. `name` is the wording of its cause with line numbers, or "".
+/* Returns the mask of the entries that match a failure. `place` names a crash with line numbers, or is "".
  * `location` has the nodes of the service in which the failure lies, or of those through which it was seen. */
-uint64_t known_causes_matching(const struct known_causes *known, const char *id, const char *name, uint32_t location);
+uint64_t known_causes_matching(const struct known_causes *known, const char *id, const char *place, uint32_t location);

@@ -26,8 +26,8 @@ static const char *const type_names[] = {
     [SCHEMA_MAP] = "a table indexed by name",
 };
 
-static void report(const struct schema_reader *r, const char *field, const char *text, bool fatal) {
-    r->report(r, field, r->what ? lua_pushfstring(r->L, "%s: %s", r->what, text) : text, fatal);
+static void report(const struct schema_reader *r, const char *field, const char *text) {
+    r->report(r, field, r->what ? lua_pushfstring(r->L, "%s: %s", r->what, text) : text, true);
 }
 
 _Noreturn void schema_fail(const struct schema_reader *r, const char *field, const char *format, ...) {
@@ -36,7 +36,7 @@ _Noreturn void schema_fail(const struct schema_reader *r, const char *field, con
     va_start(args, format);
     vsnprintf(e.text, sizeof e.text, format, args);
     va_end(args);
-    report(r, field, e.text, true);
+    report(r, field, e.text);
     abort();
 }
 
@@ -167,9 +167,7 @@ void schema_report_unknown(const struct schema_reader *r, const char *name, cons
     const char *nearest = nearest_name(name, known, count);
     const char *hint = nearest ? lua_pushfstring(r->L, "did you mean '%s'?", nearest)
                                : lua_pushfstring(r->L, "the fields are: %s", join_names(r->L, known, count));
-    report(r, name,
-           lua_pushfstring(r->L, "%sunknown field '%s'; %s", r->tolerant ? "harrow ignores the " : "", name, hint),
-           !r->tolerant);
+    report(r, name, lua_pushfstring(r->L, "unknown field '%s'; %s", name, hint));
 }
 
 static void report_unknown_keys(const struct schema_reader *r, const struct schema_field *fields, size_t items_count) {
@@ -180,8 +178,7 @@ static void report_unknown_keys(const struct schema_reader *r, const struct sche
     for (size_t i = 0; i < names_count; i++, lua_settop(r->L, table))
         if (find_row(fields, names[i]) == known_count) schema_report_unknown(r, names[i], known, known_count);
     if (keys_count > names_count + items_count)
-        report(r, NULL, lua_pushfstring(r->L, "every field needs a name, as in { %s = ... }", fields->name),
-               !r->tolerant);
+        schema_fail(r, NULL, "every field needs a name, as in { %s = ... }", fields->name);
     lua_settop(r->L, table);
 }
 
@@ -230,7 +227,6 @@ static void read_nested_fields(const struct schema_reader *r, const struct schem
     if (is_deep) snprintf(path, sizeof path, "%s.%s", r->what, r->name);
     inner.what = is_deep ? path : r->name;
     inner.outer = r->outer ? r->outer : r->field;
-    inner.tolerant = row->tolerant;
     read_fields(&inner, row->fields, items_count, out);
 }
 
@@ -275,7 +271,7 @@ bool lua_list_is_whole(lua_State *L, int at, size_t size, const char *other) {
 
 static void read_list(const struct schema_reader *r, const struct schema_field *row, void *out) {
     size_t count = lua_rawlen(r->L, -1);
-    if (!row->fields && !row->tolerant && !lua_list_is_whole(r->L, lua_gettop(r->L), count, NULL))
+    if (!row->fields && !lua_list_is_whole(r->L, lua_gettop(r->L), count, "n") /* of table.pack */)
         schema_fail(r, r->field, "%s must be a list, but it has the key '%s'", r->name, luaL_tolstring(r->L, -1, NULL));
     if (count == 0 && row->low > 0) schema_fail(r, r->field, "%s must not be empty", r->name);
     if (!is_in_range(row, (double)count))

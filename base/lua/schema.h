@@ -34,7 +34,6 @@ struct schema_field {
     double low, high;               /* the range of a number, or of the length of a list; none if both are 0 */
     bool required;
     bool or_function;                  /* a function is accepted, too, and left to the caller */
-    bool tolerant;                     /* a table only warns of unknown fields, and a list ignores other keys */
     const char *const *choices;        /* ends with NULL */
     const struct schema_field *fields; /* of a table, or the named fields of a list; a table without them is opaque */
     const struct schema_field *item;   /* its offsets count from the start of the item */
@@ -60,7 +59,6 @@ struct schema_reader {
     void (*report)(const struct schema_reader *r, const char *field, const char *text, bool fatal);
     const char *(*describe)(lua_State *L, int at); /* names a value in a message; NULL: by its type in Lua */
     const void *context;                           /* for `report` */
-    bool tolerant;                                 /* as in a row */
     const char *what;  /* begins each message, unless it is NULL; within a nested table, it is the table's path */
     const char *name;  /* of the current value, for messages: "argv[2]" */
     const char *field; /* the field that holds the current value: "argv" */

@@ -47,9 +47,9 @@ measure() { # bug
     writing=$(cpu_seconds hunt.json "$harrow" hunt "$scenario" --mutant "$1" --seeds 1..20000 --write test.lua \
         --no-report --json)
     [ -f test.lua ] || { echo "$1 was not found" && return; }
-    cause=$(jq -r .shrinking.cause hunt.json)
+    cause=$(jq -r .shrinking.cause_id hunt.json)
     # shellcheck disable=SC2016 # the variable is jq's
-    old=$(survived "$(jq -r .shrinking.smallest hunt.json)" "$1" "$cause" run '.cause == $cause')
+    old=$(survived "$(jq -r .shrinking.smallest hunt.json)" "$1" "$cause" run '.cause_id == $cause')
     new=$(survived test.lua "$1" "$cause" test '.scenarios[0].regression.failed_now > 0')
     testing=$(cpu_seconds fixed.json "$harrow" test test.lua --json)
     echo "$1 test=$new shrunk=$old fixed=$(jq -r .verdict fixed.json) testing=$testing writing=$writing" \

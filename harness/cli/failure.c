@@ -172,7 +172,7 @@ int cli_shrink(const struct cli *c, const struct run_options *o, const char *fol
     if (s.interrupted) fprintf(cli_out(c), "note     shrinking was interrupted while it repeated the failing run\n");
     if (failed) return s.interrupted ? 0 : -1;
 
-    if (o->cause && !cause_is(s.cause, o->cause))
+    if (o->cause && strcmp(s.cause, o->cause) != 0)
         print_fitted(cli_out(c), "note     the run no longer has its stored cause, so harrow kept this one: %s\n",
                      cause_label(s.cause).text);
     print_shrunk_scenario(c, &s);

@@ -49,7 +49,7 @@ static json_t *hunt_mutant(const struct cli *c, const struct mutant *m, bool wit
 }
 
 static json_t *mutant_json(const struct mutant *m) {
-    return json_pack("{s:s, s:s, s:s, s:s?, s:b, s:s, s:s}", "id", m->id, "zoo", m->catalogue_id, "protocol",
+    return json_pack("{s:s, s:s, s:s, s:s?, s:b, s:s, s:s}", "id", m->id, "catalogue_id", m->catalogue_id, "protocol",
                      protocol_of_mutant(m->id)->name, "scenario", m->scenario, "client_visible", m->client_visible,
                      "doc", m->doc, "source", m->source);
 }
@@ -65,7 +65,7 @@ static void print_hunt_row(const struct cli *c, const json_t *row) {
     char *with = hunt_text(json_object_get(row, "with_invariants"));
     char *without = hunt_text(json_object_get(row, "without_invariants"));
     fprintf(cli_out(c), c->given[OPTION_MARKDOWN] ? "| %s | `%s` | `%s` | %s | %s |\n" : HUNT_ROW,
-            json_text_at(row, "zoo"), json_text_at(row, "id"), json_text_at(row, "scenario"), with, without);
+            json_text_at(row, "catalogue_id"), json_text_at(row, "id"), json_text_at(row, "scenario"), with, without);
     fflush(cli_out(c));
     free(with);
     free(without);

@@ -125,7 +125,7 @@ function results.mutants(out, mutants)
   local row = "%-34s %-4s %-18s %-8s %s"
   out:line(row, "id", "no.", "scenario", "clients", "what it does")
   for _, m in ipairs(mutants) do
-    out:line(row, m.id, m["zoo"], m.scenario or "-", m.client_visible and "visible" or "-", m.doc)
+    out:line(row, m.id, m.catalogue_id, m.scenario or "-", m.client_visible and "visible" or "-", m.doc)
   end
 end
 
@@ -144,7 +144,7 @@ end
 
 function results.mutants_in_markdown(out, mutants)
   out:line("| row | mutant | what it does | source |\n|---|---|---|---|")
-  for _, m in ipairs(mutants) do out:line("| %s | `%s` | %s | %s |", m["zoo"], m.id, m.doc, m.source) end
+  for _, m in ipairs(mutants) do out:line("| %s | `%s` | %s | %s |", m.catalogue_id, m.id, m.doc, m.source) end
 end
 
 function results.runs(out, runs)

@@ -49,12 +49,11 @@ static void print_run_info(const struct run_info *i) {
 
 static void add_causes(const struct stored_run *r, json_t *root) {
     struct cause *all;
-    json_t *wordings = json_array(), *ids = json_array();
+    json_t *ids = json_array();
     for (size_t i = 0, count = causes_of_checks(r->checks, r->rows_count, &all); i < count; i++) {
-        json_array_append_new(wordings, json_text(cause_wording(all[i].text).text));
         json_array_append_new(ids, json_text_or_null(cause_title(all[i].text) ? all[i].text : NULL));
     }
-    json_object_update_new(root, json_pack("{s:o, s:o}", "causes", wordings, "cause_ids", ids));
+    json_object_set_new(root, "cause_ids", ids);
     free(all);
 }
 

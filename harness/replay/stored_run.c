@@ -119,8 +119,8 @@ int replay_choose_cause(struct replay *r, const char *choice, struct error *e) {
     size_t matches = 0;
     bool is_number = !choice[strspn(choice, "0123456789")];
     for (size_t i = 0; i < r->causes_count; i++) {
-        bool is_exact = is_number ? strtoul(choice, NULL, 10) == i + 1 : cause_is(r->causes[i].text, choice);
-        bool is_part = strstr(r->causes[i].text, choice) || strstr(cause_wording(r->causes[i].text).text, choice);
+        bool is_exact = is_number ? strtoul(choice, NULL, 10) == i + 1 : strcmp(r->causes[i].text, choice) == 0;
+        bool is_part = strstr(r->causes[i].text, choice);
         if (!is_exact && (is_number || !is_part)) continue;
         r->options.cause = r->causes[i].text;
         if (is_exact) return 0;

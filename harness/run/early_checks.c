@@ -92,7 +92,6 @@ static struct early_report judge_history_so_far(struct runner *r, uint64_t limit
         snprintf(report.check, sizeof report.check, "%s", found.name);
         snprintf(report.detail, sizeof report.detail, "%s", found.detail);
         mark_if_cut(report.detail, sizeof report.detail);
-        memcpy(report.anomaly, found.anomaly, sizeof report.anomaly);
         memcpy(report.cause, found.cause, sizeof report.cause);
         report.index = (uint32_t)i;
     }
@@ -185,7 +184,7 @@ static void report_violation(struct runner *r) {
     struct early_checks *x = r->early;
     const struct run_options *o = r->options;
     x->active = false;
-    r->seen.early = (struct early_violation){x->last.detail, x->last.anomaly, x->last.cause, x->last.index, now_ns(r)};
+    r->seen.early = (struct early_violation){x->last.detail, x->last.cause, x->last.index, now_ns(r)};
     if (o->on_violation && o->rundb) o->on_violation(o->progress_ctx, now_ns(r), x->last.check, x->last.detail);
     /* The phase ends as if its time were up, so a run with this `--time` has the same trace. */
     uint64_t end_ns = (now_ns(r) / STOP_STEP_NS + 1) * STOP_STEP_NS;

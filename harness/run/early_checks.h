@@ -10,7 +10,7 @@ struct early_report {  /* what a child process has found */
     uint64_t cost_ns;  /* an estimate of its CPU time, which is the same on every machine */
     char check[64];    /* the name of the violated check, or "" */
     char detail[1024]; /* and its reason */
-    char anomaly[ANOMALY_BYTES], cause[CAUSE_BYTES];
+    char cause[CAUSE_BYTES];
     uint32_t index; /* of that check in the scenario */
 };
 

@@ -117,14 +117,12 @@ static void name_failed_start(const struct runner *r, struct run_result *out) {
     struct phrase location = location_prefix(&(struct check_result){.lies_in = 1u << r->seen.exits[0].node});
     struct phrase check = show("%sstart", location.text);
     const char *place = r->seen.exits[0].place.cause;
-    char name[WORDING_BYTES];
-    format_cause(name, sizeof name, "%s: %s%s", check.text, cause_kind_wording(CAUSE_CRASH, "").text, place);
     format_crash(out->cause, check.text, CAUSE_CRASH, place);
 
     const struct service *service = service_of_node(&r->target->services, r->seen.exits[0].node);
     struct known_causes known = third_party_known_causes(r->target->file);
     uint32_t nodes = service ? service->nodes : 0;
-    out->known.entries = known_causes_matching(&known, out->cause, name, nodes);
+    out->known.entries = known_causes_matching(&known, out->cause, place, nodes);
 }
 
 static bool has_new_start_crash(const struct runner *r) {
@@ -181,12 +179,19 @@ static struct outcome judge_and_store(struct runner *r, const struct attempt *a,
     return x;
 }
 
+static bool is_file_refused(const struct runner *r, struct error *e) {
+    const char *refusal = third_party_refusal(r->target->file);
+    if (refusal) error_set(e, "%s", refusal);
+    return refusal;
+}
+
 static struct outcome go_through_phases(struct runner *r, const struct attempt *a, struct run_result *out,
                                         struct error *e) {
     if (run_prepare(r, a->goal, out, e)) {
         name_failed_start(r, out);
         return (struct outcome){EXIT_USAGE};
     }
+    if (is_file_refused(r, e)) return (struct outcome){EXIT_USAGE};
     if (a->goal == GOAL_START) {
         abandon_attempt(r);
         return (struct outcome){0};
@@ -194,6 +199,7 @@ static struct outcome go_through_phases(struct runner *r, const struct attempt *
 
     record_begin(r);
     phases_run(r);
+    if (is_file_refused(r, e)) return (struct outcome){EXIT_USAGE};
     out->asked_needs = r->scenario->certain_needs | script_asked_needs(r->script);
     const struct unprepared_need *unprepared = script_unprepared_need(r->script);
     if (unprepared->needs && (!unprepared->is_guess || r->halt == HALT_SCRIPT)) {

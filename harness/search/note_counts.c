@@ -157,18 +157,15 @@ static int order_counts(const void *a, const void *b) {
  *| @option run string = absent -- for an excused crash: the id of a stored run that has it */
 void note_counts_report(const json_t *all, json_t *result) {
     size_t count = json_array_size(all);
-    json_t **sorted = xcalloc(count + 1, sizeof(json_t *)), *notes = json_array(), *texts = json_array();
+    json_t **sorted = xcalloc(count + 1, sizeof(json_t *)), *notes = json_array();
     for (size_t i = 0; i < count; i++) sorted[i] = json_copy(json_array_get(all, i));
     qsort((void *)sorted, count, sizeof(json_t *), order_counts);
 
     for (size_t i = 0; i < count; i++) {
         json_object_set_new_nocheck(sorted[i], UNPRINTED, json_pack("{s:o}", "line", line_of(sorted[i])));
-        json_array_append(texts, json_object_get(sorted[i], "text"));
         json_array_append_new(notes, sorted[i]);
     }
     json_object_set_new(result, "notes", notes);
-    if (count) json_object_set(result, "warnings", texts);
-    json_decref(texts);
     free((void *)sorted);
 }
 

@@ -115,7 +115,6 @@ struct world_config {
     uint64_t op_timeout_ns;    /* the time after which an operation ends as `info` */
     uint64_t try_timeout_ns;   /* the time after which the client tries the next node */
     uint64_t late_after_ns;    /* only for the metrics; 0 for their default */
-    bool fixed_arrivals;       /* has no effect: the times of operations never depend on the answers */
     bool traceparent;          /* HTTP requests of operations carry the ids of their spans */
     bool preconnect;           /* idle clients open their sessions and connections before they are needed */
     bool extra_reads;          /* the run reads from nodes that are cut off */

@@ -55,7 +55,6 @@ struct completion {
      * went, and the one that answered or was asked last. Each is NODE_NONE if harrow cannot know it. */
     bool has_route;
     uint8_t first_node, last_node;
-    bool guessed; /* the kind is ERROR_MISMATCH only because a longer reason has that word */
     bool refused; /* the node has refused or redirected an operation with `only` */
 };
 

@@ -193,10 +193,8 @@ static json_t *picture_json(json_t *ops, const struct history *h, const struct p
                      raw_text(p->conclusion));
 }
 
-/* A result of a release without ids has only the wording of its cause. */
 static const char *title_of(const struct check_result *c) {
-    const char *title = cause_title(*c->crash ? c->crash : text_printf("/%s", c->cause));
-    return title ? title : text_or(c->anomaly, NULL);
+    return cause_title(*c->crash ? c->crash : text_printf("/%s", c->cause));
 }
 
 static json_t *check_json(json_t *ops, const struct history *h, const struct check_result *c) {

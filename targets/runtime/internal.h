@@ -189,6 +189,7 @@ void tasks_read_lines(const struct schema_reader *r, void *tasks);
  * Both reuse the state's scratch memory. */
 struct schema_reader result_reader(lua_State *L, const char *function);
 struct schema_reader argument_reader(lua_State *L, const char *what);
+void target_refuse(lua_State *L, const char *text);                            /* see third_party_refusal */
 void target_warn(lua_State *L, const char *place, const char *text);           /* `place` is "FILE:LINE: " */
 void report_at(lua_State *L, const char *place, const char *text, bool fatal); /* raises an error, or warns */
 void report_in_file(const struct schema_reader *r, const char *field, const char *text, bool fatal);
@@ -224,7 +225,7 @@ void push_node_number(lua_State *L, int at);                  /* of a node's tab
 /* Returns the node that `node` means by a number, which counts from 1 within its service; or NODE_NONE. */
 uint8_t peer_numbered(const struct services *all, uint32_t size, uint32_t node, lua_Integer number);
 
-/* Returns the variables as a list of NAME=value that ends with NULL. A tolerant reader only warns of a bad name. */
+/* Returns the variables as a list of NAME=value that ends with NULL. */
 void *join_variables(const struct schema_reader *r, const struct third_party_text *variables, size_t count);
 
 #define SHORT_NAME_RULE "1 to 31 letters, digits, - and _"

@@ -147,8 +147,8 @@ static void result_take(lua_State *L, struct work *w) {
  *| Reports that the operation did not take effect and never will, as when a comparison does not match.
  *|
  *| When a `cas`, a transaction or an operation of your own does not find the value that it expects, return exactly
- *| `fail("mismatch")`. The liveness checks count this answer as a [served request](checks.md#outages). Avoid the
- *| word "mismatch" in other reasons.
+ *| `fail("mismatch")`. The liveness checks count this answer as a [served request](checks.md#outages). Any other
+ *| reason is a refusal, even if it contains that word.
  *| @arg reason any -- the error for the history
  *| @example if http.connect("http://n1:8080"):put("/k/a?if=1", "2") == 412 then return fail("mismatch") end
  *| @function retry(reason?) -> Outcome

@@ -102,6 +102,8 @@ struct secret_set *third_party_secrets(struct third_party_target *t); /* base/se
 struct bytes third_party_source(const struct third_party_target *t);  /* its text, with all files that it requires */
 /* Returns a warning that this process has printed about the file, or NULL after the last. `t` may be NULL. */
 const char *third_party_warning(const struct third_party_target *t, size_t number);
+/* Returns an error in the file that only a call has shown, and that must end the run; or NULL. `t` may be NULL. */
+const char *third_party_refusal(const struct third_party_target *t);
 const char *third_party_name(const struct third_party_target *t); /* the file's name without folder and .lua */
 const char *third_party_doc(const struct third_party_target *t);
 struct known_causes third_party_known_causes(const struct third_party_target *t); /* none if `t` is NULL */

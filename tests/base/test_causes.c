@@ -1,4 +1,4 @@
-/* The ids of causes, and that the wordings which users have stored keep matching. */
+/* The ids of causes, and that the wordings which 0.6.0 has stored get theirs. */
 /* Tier: check */
 #include "base/causes.h"
 
@@ -11,6 +11,7 @@
 #include "base/file.h"
 #include "harness/cli/bench/known_bugs.h"
 #include "harness/run/judge/judge.h"
+#include "harness/run/run.h"
 
 static bool is_known(const char *entry, const char *id) {
     struct known_cause k = {"bug", entry};
@@ -33,32 +34,41 @@ static void ids_are_unique_and_well_formed(void **state) {
             fail_msg("%s is not a short name with hyphens", row->id);
         if (!isupper(*row->title) || strpbrk(row->title, "(.%")) fail_msg("%s has a bad title", row->id);
 
-        /* The wording is a key in JSON. Only the name of the check tells those apart that are just a detail. */
-        for (enum cause_kind other = 0; other < kind && strcmp(row->wording, "%s") != 0; other++)
-            if (strcmp(cause_rows[other].wording, row->wording) == 0) fail_msg("%s has a wording twice", row->id);
+        /* Only the name of the check tells those apart that are just a detail. */
+        for (enum cause_kind other = 0; other < kind && row->wording && strcmp(row->wording, "%s") != 0; other++)
+            if (strcmp(cause_rows[other].wording ? cause_rows[other].wording : "%s", row->wording) == 0)
+                fail_msg("%s has a wording twice", row->id);
     }
+}
+
+static const char *check_of(const char *kind) {
+    static const char *const pairs[][2] = {{"violated", "invariants"},
+                                           {"error", "protocol"},
+                                           {"assertion", "assertions"},
+                                           {"failed-test", "tests"},
+                                           {"timed-out-test", "tests"}};
+    for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++)
+        if (strcmp(pairs[i][0], kind) == 0) return pairs[i][1];
+    return "mine";
 }
 
 static void expect_released(const char *kind, const char *wording) {
     if (kind_named(kind) == CAUSE_KINDS) fail_msg("the id %s is gone", kind);
-    const char *gap = strstr(wording, "%s");
+    const char *gap = strstr(wording, "%s"), *check = check_of(kind);
     struct phrase anomaly = gap ? show("%.*scas%s", (int)(gap - wording), wording, gap + 2) : show("%s", wording);
-    struct phrase released = show("mine%s%s", *wording ? ": " : "", anomaly.text);
-    struct phrase id = show("mine/%s%s", kind, gap ? ": cas" : "");
+    struct phrase stored = show("%s%s%s", check, *wording ? ": " : "", anomaly.text);
+    struct phrase id = show("%s/%s%s", check, kind, gap ? ": cas" : "");
 
-    struct check_result c = check_result_new("mine", VERDICT_INVALID, "why");
-    char own[CAUSE_BYTES];
+    struct check_result c = check_result_new(check, VERDICT_INVALID, "why");
     result_cause(&c, kind_named(kind), gap ? "cas" : "");
-    cause_of_check(&c, own);
-    assert_string_equal(own, id.text);
-    assert_string_equal(c.anomaly, anomaly.text);
-    assert_string_equal(cause_wording(own).text, released.text);
-    assert_true(check_has_cause(&c, id.text) && check_has_cause(&c, released.text));
-    assert_true(is_known(id.text, own) && is_known(released.text, own));
+    assert_true(check_has_cause(&c, id.text) && is_known(id.text, id.text));
+    assert_string_equal(cause_of_wording(id.text).text, id.text);
+    if (strcmp(kind, "violation") != 0) /* the checks of 0.6.0 could not name a violation */
+        assert_string_equal(cause_of_wording(stored.text).text, id.text);
     check_result_free(&c);
 }
 
-static void each_released_id_and_wording_still_matches(void **state) {
+static void each_released_id_remains_and_follows_from_its_wording(void **state) {
     char *text = file_read_text("tests/base/released_causes.txt"), *rest;
     size_t count = 0;
     assert_non_null(text);
@@ -67,27 +77,32 @@ static void each_released_id_and_wording_still_matches(void **state) {
         const char *kind = strsep(&line, "|");
         expect_released(kind, line);
     }
-    assert_int_equal(count, CAUSE_KINDS);
+    assert_in_range(count, 166, CAUSE_KINDS);
     free(text);
 }
 
-static void a_wording_keeps_its_location_and_its_article(void **state) {
-    assert_string_equal(cause_wording("seen through a or b: linearizable/nonlinearizable-update: append").text,
-                        "seen through a or b: linearizable: an append acted on a wrong value");
-    assert_string_equal(cause_wording("api/crash/failed").text, "api/crash");
-    assert_string_equal(cause_wording("exits/crash: src/outage: bad").text, "exits: a node crashed: src/outage: bad");
-    assert_string_equal(cause_wording("internal-error").text, "internal-error");
+static void a_wording_keeps_its_location_and_its_detail(void **state) {
+    static const char *const cases[][2] = {
+        {"seen through a or b: linearizable: an append acted on a wrong value",
+         "seen through a or b: linearizable/nonlinearizable-update: append"},
+        {"exits: a node crashed: src/outage: bad", "exits/crash: src/outage: bad"},
+        {"in db: exits: a node crashed: log.c:63 in append: bad", "in db: exits/crash: log.c in append: bad"},
+        {"api/mine", "api/mine/failed"},
+        {"tests: pay: the total fails to match", "tests/assertion: pay: the total fails to match"},
+        {"log.c:63 in append: bad", "log.c:63 in append: bad"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        assert_string_equal(cause_of_wording(cases[i][0]).text, cases[i][1]);
     assert_null(cause_title("internal-error"));
 }
 
-static void a_long_crash_keeps_its_released_wording(void **state) {
+static void a_long_crash_keeps_its_released_id(void **state) {
     for (int size = 200; size < 300; size++) {
-        char id[CAUSE_BYTES], crash[256], released[256];
+        char id[CAUSE_BYTES], crash[256];
         struct phrase place = show("log.c: %0*d", size, 1);
         format_cause(crash, sizeof crash, "exits: a node crashed: %s", place.text);
-        format_cause(released, sizeof released, "in db: %s", crash);
         format_crash(id, "exits", CAUSE_CRASH, place.text);
-        assert_true(cause_is(id, crash) && cause_is(show("in db: %s", id).text, released));
+        assert_string_equal(cause_of_wording(crash).text, id);
     }
 }
 
@@ -102,16 +117,18 @@ static void a_known_entry_needs_the_whole_check_and_kind(void **state) {
     assert_false(is_known("set/lost-element", "g-set/lost-element"));
     assert_false(is_known("list-append/g1", "list-append/g1c"));
     assert_false(is_known("stale", "linearizable/stale-read"));
+    assert_false(is_known("a read returned an old value", "linearizable/stale-read"));
     assert_false(is_known("Stale read", "linearizable/stale-read"));
 }
 
-static void a_result_that_was_stored_without_an_id_stands_for_its_wording(void **state) {
-    struct check_result old = {.name = (char[]){"append"}, .verdict = VERDICT_INVALID};
-    char cause[CAUSE_BYTES];
-    strcpy(old.anomaly, "an acknowledged append was lost");
-    cause_of_check(&old, cause);
-    assert_true(cause_is("append/lost-append", cause));
-    assert_false(cause_is("append/duplicate-append", cause));
+static void a_result_that_was_stored_without_an_id_gets_one(void **state) {
+    struct check_row row = {.name = (char[]){"append"},
+                            .verdict = (char[]){"invalid"},
+                            .detail = (char[]){"why"},
+                            .fields_json = (char[]){"{\"anomaly\": \"an acknowledged append was lost\"}"}};
+    struct check_result *old = run_checks_of_rows(&row, 1);
+    assert_true(check_has_cause(old, "append/lost-append"));
+    run_checks_free(old, 1);
 }
 
 /* The names of the checks in that table have no hyphens. */
@@ -125,11 +142,11 @@ static void the_benchmark_names_existing_kinds(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(ids_are_unique_and_well_formed),
-        cmocka_unit_test(each_released_id_and_wording_still_matches),
-        cmocka_unit_test(a_wording_keeps_its_location_and_its_article),
-        cmocka_unit_test(a_long_crash_keeps_its_released_wording),
+        cmocka_unit_test(each_released_id_remains_and_follows_from_its_wording),
+        cmocka_unit_test(a_wording_keeps_its_location_and_its_detail),
+        cmocka_unit_test(a_long_crash_keeps_its_released_id),
         cmocka_unit_test(a_known_entry_needs_the_whole_check_and_kind),
-        cmocka_unit_test(a_result_that_was_stored_without_an_id_stands_for_its_wording),
+        cmocka_unit_test(a_result_that_was_stored_without_an_id_gets_one),
         cmocka_unit_test(the_benchmark_names_existing_kinds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

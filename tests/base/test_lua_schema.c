@@ -34,7 +34,7 @@ static const struct schema_field fields[] = {
     {"time", SCHEMA_SECONDS, AT(time_ns), .high = 60},
     {"words", SCHEMA_LIST, SCHEMA_COUNTED_ITEMS(struct example, words), .item = &word, .high = 2},
     {"entries", SCHEMA_MAP, SCHEMA_COUNTED_ITEMS(struct example, entries), .item = &entry},
-    {"inner", SCHEMA_TABLE, .fields = inner_fields, .tolerant = true},
+    {"inner", SCHEMA_TABLE, .fields = inner_fields},
     {NULL},
 };
 
@@ -93,7 +93,7 @@ static void messages_name_the_field(void **state) {
         {"return { entries = { b = {}, a = true } }", "error at entries/a: entries.a must be a string, not true"},
         {"return { inner = { deep = {} } }", "error at inner/: inner.deep: share is missing; it must be a number"},
         {"return { inner = { xyzzy = 1 } }",
-         "warning at inner/xyzzy: inner: harrow ignores the unknown field 'xyzzy'; the fields are: deep"},
+         "error at inner/xyzzy: inner: unknown field 'xyzzy'; the fields are: deep"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
         assert_string_equal(read_source(cases[i][0]), cases[i][1]);

@@ -26,7 +26,7 @@ echo 'return function(op) op.error = op.error and "empty" return op end' >map.lu
 judge tasks --map map.lua
 expect_said "an error that a map changes gets its new kind" 1 'lost: element 1'
 
-begin && op write k 1 && op swap k '[1, 2]' fail '[1, 2]' "value mismatch" && op swap k '[1, 3]'
+begin && op write k 1 && op swap k '[1, 2]' fail '[1, 2]' mismatch && op swap k '[1, 3]'
 judge cas-register --rename swap=cas
 expect_said "so does that of a renamed operation; one false refusal suffices" 2 'operation 1, a cas, was refused'
 judge rw-register --rename swap=cas --consistency sequential

@@ -138,18 +138,13 @@ if "$compiler" -std=c17 "${cflags[@]}" "$example" -o "$temporary/static" "${stat
 else
     not_ok "install: the example builds against the static library and judges" "$(cat "$temporary/log")"
 fi
-# The link lines in the man pages of the releases. pkg-config does not name the folder of the library in them.
-for line in '-l:libharrow-check.a -lm -pthread' '-l:libharrow-check.a -lm -lz -pthread'; do
-    read -ra words <<<"$line"
-    if [[ $line != *-lz* && $("$compiler" -print-file-name=libz.a) != /* ]]; then
-        skip "install: $line: there is no static zlib"
-    elif LIBRARY_PATH=$top/lib "$compiler" "$example" "${cflags[@]}" "${words[@]}" -o "$temporary/released" \
-        >"$temporary/log" 2>&1 && judges "$temporary/released" >>"$temporary/log" 2>&1; then
-        ok "install: a program links with $line, and reads gzip"
-    else
-        not_ok "install: a program links with $line, and reads gzip" "$(cat "$temporary/log")"
-    fi
-done
+# The link line of the man page, in which pkg-config does not name the folder of the library.
+if LIBRARY_PATH=$top/lib "$compiler" "$example" "${cflags[@]}" -l:libharrow-check.a -lm -lz -pthread \
+    -o "$temporary/by-hand" >"$temporary/log" 2>&1 && judges "$temporary/by-hand" >>"$temporary/log" 2>&1; then
+    ok "install: a program links as the man page says, and reads gzip"
+else
+    not_ok "install: a program links as the man page says, and reads gzip" "$(cat "$temporary/log")"
+fi
 expect_none "install: the static example needs no library of harrow" \
     "$(readelf -d "$temporary/static" 2>/dev/null | grep harrow || true)"
 printf '#include <harrow-check.h>\nint main() { harrow_history_free(harrow_history_new()); }\n' >"$temporary/user.cc"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A command still prints every JSON key, at any depth, that a release printed for it (docs/reference/releases.md).
+# A command still prints every JSON key, at any depth, that 0.7.0 printed for it, unless CHANGELOG.md names it.
 # tests/samples/json-keys-COMMIT.tar.gz has a list of keys for each case below. This command writes that file:
 #
 #     HARROW=$(packaging/build-release.sh COMMIT) tests/project/released_json.sh record COMMIT
@@ -26,10 +26,10 @@ required_keys() { # a case
     local exempt='\.moments\.' # their names are messages
     case $1 in
     doctor) exempt='\[\]\.(program|fix)' ;;                          # these depend on what the machine has installed
-    run-failover | run-invalid | replay) exempt='\.failures\[\]' ;;  # no operation fails since 0.3.0; see run-failures
-    check-invalid) exempt='\.judged\.' ;;                            # null, because the failed check is written in Lua
     esac
-    sort -u released/*/"$1" | sed -E "/ $exempt/d"
+    local gone='\.(cause|anomaly|warnings?|zoo|availability_window_ms)$' # as CHANGELOG.md says
+    [[ $1 != show* ]] || gone+='|^[a-z]+ \.causes'
+    sort -u released/*/"$1" | sed -E "/ $exempt/d; /$gone/d"
 }
 lost_keys() { list_keys | comm -13 - <(required_keys "$1"); } # a case; reads the JSON
 
@@ -151,9 +151,7 @@ if [ "$mode" = record ]; then
 fi
 
 mkdir -p released/planted
-while read -r release _; do
-    tar -xzf "$tree/tests/samples/json-keys-$release.tar.gz" -C released || not_ok "$release has lists of keys"
-done < <(grep -v '^#' "$tree/packaging/releases")
+tar -xzf "$tree/tests/samples/json-keys-d9414cfa.tar.gz" -C released
 
 list_keys <<<'{"a": [{"b": 1}, {"b": 2}]}' >released/planted/example
 expect_found "a key that one item has lost is found" '^every \.a\[\]\.b$' \

@@ -90,7 +90,7 @@ static void on_report(void *ctx, const struct pool_report *r) {
                   json_object_size(h->bugs), batch_seconds_left(b, b->seeds.last - b->seeds.first + 1));
     h->unknown += !pool_failed(r) && r->verdict == VERDICT_UNKNOWN;
     if (!pool_failed(r) || h->progress->seeds[r->index].bug) return;
-    json_t *cause = json_text(*r->cause ? cause_wording(r->cause).text : r->why);
+    json_t *cause = json_text(*r->cause ? r->cause : r->why);
     const char *name = json_string_value(cause);
     if (!json_object_get(h->others, name)) json_object_set_new(h->others, name, json_array());
     json_array_append_new(json_object_get(h->others, name), json_integer((json_int_t)(h->options.seed + r->index)));

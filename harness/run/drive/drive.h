@@ -70,8 +70,6 @@ struct request_kind {
     struct value argument;
     uint64_t ended_ns;
     uint32_t first_txn; /* the first txn operation with this step; UINT32_MAX if only recipes use the step */
-    bool certain;       /* one such request was served beyond doubt */
-    uint32_t guess;     /* otherwise, if `served`: the intern id of a reason that was taken for a mismatch */
 };
 
 struct requests {

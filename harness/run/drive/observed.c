@@ -61,8 +61,6 @@ static enum request_class save_example(struct runner *r, const struct world_op *
     bool served = request_was_served(c);
     struct request_kind *k = find_or_add_kind(r, op->f, step);
     if (r->history->f[op->op] == OP_TXN && op->op < k->first_txn) k->first_txn = op->op;
-    k->certain |= served && !c->guessed;
-    if (c->guessed) k->guess = c->error;
     if (served || !k->served) {
         k->key = op->key;
         k->argument = argument;

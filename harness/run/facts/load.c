@@ -32,8 +32,8 @@ static struct sent_kind sent_kind_of(struct history *h, const struct request_kin
     bool is_step = k->step != NO_STRING;
     return (struct sent_kind){.name = is_step ? k->step : history_intern(h, history_function_name(h, k->f)),
                               .first_txn = is_step ? k->first_txn : UINT32_MAX,
-                              .served = k->certain,
-                              .guess = k->served && !k->certain ? k->guess : NO_STRING};
+                              .served = k->served,
+                              .guess = NO_STRING};
 }
 
 void collect_load(const struct runner *r, struct facts *f) {

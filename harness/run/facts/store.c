@@ -124,6 +124,24 @@ static const char *wrong_reference(const struct facts *f) {
     return f->nodes == 0 || f->endpoints < f->nodes ? "nodes" : NULL;
 }
 
+/* Gives ids to the causes that 0.6.0 has stored, and to those that its target file called known. */
+static void convert_wordings(struct facts *f) {
+    struct early_violation *early = &f->setup.early;
+    if (early->anomaly && !early->cause) {
+        struct cause_text id = cause_of_wording(show("early: %s", early->anomaly).text);
+        const char *kind = id.text + strlen("early/");
+        if (cause_title(id.text)) early->cause = arena_copy(&f->arena, kind, strlen(kind) + 1);
+    }
+
+    const struct known_causes *known = &f->setup.target.known;
+    for (size_t i = 0; i < known->count; i++) {
+        const char **text = &known->items[i].text;
+        if (!*text || !strstr(*text, ": ")) continue; /* a single word would become the name of a check */
+        struct cause_text id = cause_of_wording(*text);
+        *text = arena_copy(&f->arena, id.text, strlen(id.text) + 1);
+    }
+}
+
 static int facts_from_json(const char *path, const json_t *root, struct history *h, struct facts *f, struct error *e) {
     json_int_t format = json_integer_at(root, "format");
     if (format != FACTS_FORMAT)
@@ -138,6 +156,7 @@ static int facts_from_json(const char *path, const json_t *root, struct history 
     if (!wrong) wrong = wrong_reference(f);
     if (wrong) return error_set(e, "%s is damaged: \"%s\" has an impossible value", path, wrong);
 
+    convert_wordings(f);
     /* `recovers` needs the tries of a third-party system. A run of 0.4.0 may have them only in its history. */
     if (!f->setup.target.bundled && !f->service.tries_count && h->tries_count) collect_tries(f);
     return 0;

@@ -48,7 +48,7 @@ static struct check_result describe_crash(const struct facts *f, const struct cl
         count, plural(count), ns_to_seconds(x->time_ns), x->goes_on ? "reported" : "exited",
         x->place.headline ? x->place.headline : cause);
     append_log(f, x, &out);
-    format_cause(out.anomaly, sizeof out.anomaly, "%s%s", cause_kind_wording(CAUSE_CLIENT_CRASH, "").text, cause);
+    format_cause(out.place, sizeof out.place, "%s", cause);
     format_crash(out.crash, out.name, CAUSE_CLIENT_CRASH, cause);
 
     struct buffer text = {0};

@@ -60,10 +60,12 @@ void name_log_line(struct check_result *out, enum cause_kind kind, const char *l
     if (mark && strcmp(mark, "\u2026") == 0) *mark = 0; /* that the line was cut is no part of the cause */
     log_kind(words, &message);
     free(words);
-    result_cause(out, kind, message.size ? (char *)message.data : "no message");
-    *out->crash = 0;
-    mark_if_cut(out->anomaly, sizeof out->anomaly);
-    result_cause(out, kind, out->anomaly + strlen(cause_kind_wording(kind, "").text)); /* the id is cut alike */
+
+    char detail[CAUSE_BYTES];
+    snprintf(detail, cause_detail_bytes(kind), "%s", message.size ? (char *)message.data : "no message");
+    mark_if_cut(detail, cause_detail_bytes(kind));
+    result_cause(out, kind, detail);
+    *out->crash = *out->place = 0;
     buffer_free(&message);
 }
 
@@ -80,21 +82,11 @@ static bool has_crashed_at(const struct facts *f, const struct failure_place *pl
     return false;
 }
 
-/* A long place is cut as in the wording of the cause, because the id must determine the wording. */
-void format_crash(char id[CAUSE_BYTES], const char *check, enum cause_kind kind, const char *place) {
-    char wording[WORDING_BYTES], *lasting = without_positions(place);
-    struct phrase start = show("%s: %s", check, cause_kind_wording(kind, "").text);
-    format_cause(wording, sizeof wording, "%s%s", start.text, lasting);
-    const char *detail = wording + strnlen(wording, strlen(start.text));
-    format_cause(id, CAUSE_BYTES, "%s/%s: %s", check, cause_rows[kind].id, detail);
-    free(lasting);
-}
-
 /* One panic can fail `logs`, `exits` and `recovers`. All three then get the cause of the exit. */
 static void name_place(const struct facts *f, enum cause_kind kind, const struct failure_place *place,
                        struct check_result *out) {
     bool is_exit = has_crashed_at(f, place);
-    format_cause(out->anomaly, sizeof out->anomaly, "%s%s", cause_kind_wording(kind, "").text, place->cause);
+    format_cause(out->place, sizeof out->place, "%s", place->cause);
     format_crash(out->crash, is_exit ? "exits" : out->name, is_exit ? CAUSE_CRASH : kind, place->cause);
 }
 

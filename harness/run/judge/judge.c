@@ -157,7 +157,6 @@ static void keep_early_violation(const struct setup_facts *s, struct check_list 
         if (!k->source || k->source - s->checks != s->early.check || k->result.verdict != VERDICT_UNKNOWN) continue;
         struct check_result found = check_result_new(k->result.name, VERDICT_INVALID, "%s", s->early.detail);
         if (s->early.cause) snprintf(found.cause, sizeof found.cause, "%s", s->early.cause);
-        if (s->early.anomaly) snprintf(found.anomaly, sizeof found.anomaly, "%s", s->early.anomaly);
         result_caveat(&found,
                       "found at %.1f s, but the check of the whole history did not finish; --fail-fast ends the run "
                       "there, and shows the operations",

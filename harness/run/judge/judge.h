@@ -95,7 +95,7 @@ struct phrase location_prefix(const struct check_result *c);          /* "in db:
 
 /* Writes the id of the cause (base/causes.h). For a result that is not invalid, it writes the name of the check. */
 void cause_of_check(const struct check_result *c, char cause[CAUSE_BYTES]);
-bool check_has_cause(const struct check_result *c, const char *cause); /* an id or a wording; only if it is invalid */
+bool check_has_cause(const struct check_result *c, const char *cause); /* only if it is invalid */
 /* Returns the mask of the target's known causes that match the result. */
 uint64_t known_entries_of(const struct facts *f, const struct check_result *c);
 void known_causes_find(const struct facts *f, struct check_list *c);      /* before check_outside_causes */
@@ -123,8 +123,6 @@ struct check_result client_programs_check(const struct facts *f);
 struct check_result logs_check(const struct facts *f);
 struct check_result assertions_check(const struct facts *f);
 void name_log_line(struct check_result *out, enum cause_kind kind, const char *line);
-/* Writes the id of a crash or a logged failure, whose detail is the place without its line numbers. */
-void format_crash(char id[CAUSE_BYTES], const char *check, enum cause_kind kind, const char *place);
 
 /* Runs one of the facts' checks. A violation of what the target does not promise gets the verdict unknown. */
 struct check_result scenario_check_judge(const struct judge *j, const struct scenario_check *k);

@@ -9,38 +9,31 @@
 
 #include "harness/run/judge/recovery.h"
 
-/* This is the wording of the cause, except that the name of a crash has line numbers. */
-static void name_of_violation(const struct check_result *c, char name[WORDING_BYTES]) {
-    const char *anomaly = c->verdict == VERDICT_INVALID ? c->anomaly : "";
-    format_cause(name, WORDING_BYTES, "%s%s%s%s", location_prefix(c).text, c->name, *anomaly ? ": " : "", anomaly);
-}
-
 void cause_of_check(const struct check_result *c, char cause[CAUSE_BYTES]) {
     if (c->verdict == VERDICT_INVALID && *c->crash)
         format_cause(cause, CAUSE_BYTES, "%s%s", location_prefix(c).text, c->crash);
-    else if (c->verdict == VERDICT_INVALID && (*c->cause || !*c->anomaly))
+    else if (c->verdict == VERDICT_INVALID)
         format_cause(cause, CAUSE_BYTES, "%s%s/%s", location_prefix(c).text, c->name,
                      *c->cause ? c->cause : cause_rows[CAUSE_FAILED].id);
-    else /* it has no cause, or a release without ids has stored it */
-        name_of_violation(c, cause);
+    else
+        format_cause(cause, CAUSE_BYTES, "%s%s", location_prefix(c).text, c->name);
 }
 
 bool check_has_cause(const struct check_result *c, const char *cause) {
     char own[CAUSE_BYTES];
     if (c->verdict != VERDICT_INVALID) return false;
     cause_of_check(c, own);
-    return cause_is(own, cause);
+    return strcmp(own, cause) == 0;
 }
 
 uint64_t known_entries_of(const struct facts *f, const struct check_result *c) {
     const struct known_causes *known = &f->setup.target.known;
-    char name[WORDING_BYTES], cause[CAUSE_BYTES];
+    char cause[CAUSE_BYTES];
     if (!c->name || c->verdict != VERDICT_INVALID) return 0;
     struct check_result located = *c;
     locate_violation(f, &located);
-    name_of_violation(&located, name);
     cause_of_check(&located, cause);
-    return known_causes_matching(known, cause, name, located.lies_in | located.seen_through);
+    return known_causes_matching(known, cause, c->place, located.lies_in | located.seen_through);
 }
 
 static bool is_about(const struct check_result *c, uint8_t node, uint64_t time_ns) {

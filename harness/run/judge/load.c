@@ -176,8 +176,7 @@ static struct check_result report_too_few(const struct facts *f, const struct lo
  *|   counts as a kind of operation.
  *|
  *| So a run in which all reads succeed and all writes are refused is unknown. An extra read or a
- *| [last call](checks.md#outages) counts only for the second condition, and only after the main phase. An operation
- *| does not count as served merely because its error contains the word "mismatch".
+ *| [last call](checks.md#outages) counts only for the second condition, and only after the main phase.
  *|
  *| The check is undecided if three or more operations of one kind were sent and none was served. It is also
  *| undecided if any answer [could not be decoded](target-file.md#the-four-outcomes).

@@ -8,8 +8,10 @@ struct sent_kind { /* a kind of request that the workload has sent: a function, 
     uint32_t name; /* intern id */
     /* For a step: the first `txn` operation that has it. UINT32_MAX for a function, or if only recipes use the step. */
     uint32_t first_txn;
-    bool served;    /* such a request succeeded, or certainly failed because a comparison did not match */
-    uint32_t guess; /* intern id of an error of such a request that only contains the word "mismatch", or NO_STRING */
+    bool served; /* such a request succeeded, or certainly failed because a comparison did not match */
+    /* NO_STRING, except in runs up to 0.7.0: the intern id of an error that they took for a mismatch, because it
+     * contains that word. Their histories count such a request as served. */
+    uint32_t guess;
 };
 
 struct load_facts {

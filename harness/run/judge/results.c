@@ -63,14 +63,17 @@ void mark_if_cut(char *text, size_t size) {
 }
 
 void cause_append(struct check_result *c, enum cause_kind kind, const char *text, size_t size) {
+    char detail[CAUSE_BYTES];
+    size_t room = cause_detail_bytes(kind);
+    snprintf(detail, room, "%s", cause_detail(show("/%s", c->cause).text));
     for (const char *at = text; at < text + size;) {
         size_t digits = strspn(at + (*at == 'n'), "0123456789");
         bool node = *at == 'n' && digits && (at == text || at[-1] == ' '), number = isdigit((unsigned char)*at);
-        string_append(c->anomaly, sizeof c->anomaly, "%s", node ? "a node" : number ? "N" : (char[]){*at, 0});
+        string_append(detail, room, "%s", node ? "a node" : number ? "N" : (char[]){*at, 0});
         at += node ? 1 + digits : number ? digits : 1;
     }
-    mark_if_cut(c->anomaly, sizeof c->anomaly);
-    result_cause(c, kind, c->anomaly);
+    mark_if_cut(detail, room);
+    result_cause(c, kind, detail);
 }
 
 void downgrade_to_unknown(struct check_result *c, const char *format, ...) {

@@ -13,8 +13,8 @@ struct check_result check_result_valid(const char *name, struct judged evidence,
 struct check_result check_note(const char *name, const char *format, ...) PRINTF_LIKE(2, 3);
 /* Sets the measurement, and the verdict that follows from it. */
 void result_decide(struct check_result *out, struct measurement m, struct judged evidence);
-/* For a kind whose wording is only its detail: appends text to that, with "a node" for each node and N for each number,
- * which differ between similar runs. */
+/* Appends text to the detail of the cause, with "a node" for each node and N for each number, which differ between
+ * similar runs. */
 void cause_append(struct check_result *c, enum cause_kind kind, const char *text, size_t size);
 struct check_result as_weakened(struct check_result c); /* sets check_result.weakened */
 void detail_append(struct check_result *c, const char *format, ...) PRINTF_LIKE(2, 3);

@@ -69,9 +69,10 @@ struct mistake_facts {      /* how a node program broke Maelstrom's protocol, wh
 
 struct early_violation { /* a permanent one, which harrow found while the run went on */
     const char *detail;  /* NULL if there is none */
-    const char *anomaly, *cause;
+    const char *cause;
     uint32_t check; /* an index of setup_facts.checks */
     uint64_t found_ns;
+    const char *anomaly; /* 0.6.0 has stored this wording instead of `cause`; only the loader reads it */
 };
 
 struct store_facts {            /* what the limits of the bundled store have done in the simulator */

@@ -203,7 +203,7 @@ static struct check_result describe_execution(const struct facts *f, const struc
     struct check_result out = check_result_new("tests", verdict_of(f, x), "%s", name);
     if (broke_assertion(f, x)) {
         detail_append(&out, " broke an assertion: %s", broken); /* perhaps after its end, in the background */
-        snprintf(out.anomaly, sizeof out.anomaly, "%s: ", name);
+        result_cause(&out, CAUSE_ASSERTION, show("%s: ", name).text);
         cause_append(&out, CAUSE_ASSERTION, broken, strnlen(broken, x->summary_size));
     } else if (verdict_of_end(f, x) != VERDICT_VALID) {
         describe_end(f, x, &out);

@@ -1,4 +1,5 @@
 /* The result of a run: the simulated kernel's findings, its JSON, and the command that repeats it. */
+#include "harness/run/judge/judge.h"
 #include "harness/run/result/verdict.h"
 
 #include <math.h>
@@ -57,7 +58,9 @@ static void add_result_fields(json_t *check, const struct check_result *c) {
         period = json_pack("{s:f, s:o}", "from", ns_to_seconds(c->from_ns), "to",
                            c->to_ns == UINT64_MAX ? json_null() : json_real(ns_to_seconds(c->to_ns)));
 
-    json_object_set_new(check, "anomaly", json_text_or_null(c->verdict == VERDICT_INVALID ? c->anomaly : NULL));
+    char cause[CAUSE_BYTES];
+    cause_of_check(c, cause);
+    json_object_set_new(check, "cause_id", json_text_or_null(c->verdict == VERDICT_INVALID ? cause : NULL));
     json_object_set_new(check, "nodes", nodes);
     json_add_location(check, c->lies_in, c->seen_through);
     json_object_set_new(check, "period", period);
@@ -76,7 +79,7 @@ static void add_result_fields(json_t *check, const struct check_result *c) {
  *| @option ops integer[] -- the operations that the result is about
  *| @option judged object -- null, or the `count` of `what` the check has judged
  *| @option left_out object[] -- what the check has not judged, each with `count`, `what` and `why`
- *| @option anomaly string -- the kind of violation, or null
+ *| @option cause_id string -- the id of the violation's [cause](hunts.md#causes), or null
  *| @option nodes string[] -- the nodes that the result is about
  *| @option service string = absent -- the service in which the failure lies
  *| @option seen_through string[] = absent -- the services through which the failure was seen
@@ -137,17 +140,6 @@ json_t *notes_json(const struct notes *n) {
     return all;
 }
 
-static json_t *joined_warnings(const struct run_result *r) {
-    struct buffer all = {0};
-    for (size_t i = 0; i < r->notes.count; i++) {
-        const char *joint = i == 0 ? "" : strchr(".?", all.data[all.size - 1]) ? " Also, " : ". Also, ";
-        buffer_printf(&all, "%s%s", joint, r->notes.items[i].text);
-    }
-    json_t *text = json_text_or_null((char *)all.data);
-    buffer_free(&all);
-    return text;
-}
-
 /*| @term run-json [json/results]
  *| The result of `harrow run`.
  *| @option run string -- the id of the stored run
@@ -160,8 +152,7 @@ static json_t *joined_warnings(const struct run_result *r) {
  *| @option mutant string -- the planted bug, or null
  *| @option verdict string -- `valid`, `invalid` or `unknown`
  *| @option why string -- the reason for the verdict
- *| @option cause string -- the wording of the [cause](hunts.md#causes) of a failure, or null
- *| @option cause_id string -- its id, or null
+ *| @option cause_id string -- the id of the [cause](hunts.md#causes) of a failure, or null
  *| @option cause_title string -- its title, or null
  *| @option service string = absent -- the service in which the failure lies
  *| @option seen_through string[] = absent -- the services through which the failure was seen
@@ -198,7 +189,6 @@ static json_t *joined_warnings(const struct run_result *r) {
  *| @option trace_hash string -- the hash of the trace, in hexadecimal
  *| @option report string -- the path of the report, or null
  *| @option notes object[] -- the notes about the run, as in `notes-json`
- *| @option warning string -- their texts in one string, or null
  *| @option replay string -- the command that runs this seed again
  *| @option version string -- the release of harrow */
 void run_result_json(const struct run_result *r, const struct run_options *o, struct buffer *out) {
@@ -247,7 +237,6 @@ void run_result_json(const struct run_result *r, const struct run_options *o, st
     json_object_set_new(root, "trace_hash", json_sprintf("%016lx", r->trace_hash));
     json_object_set_new(root, "report", json_text_or_null(r->report_path));
     json_object_set_new(root, "notes", notes_json(&r->notes));
-    json_object_set_new(root, "warning", joined_warnings(r));
     json_object_set_new(root, "replay", json_text(replay));
     json_object_set_new(root, "version", json_text(HARROW_VERSION));
     char *text = shorten_json_numbers(json_dumps(root, JSON_INDENT(2)));

@@ -68,21 +68,17 @@ static json_t *id_json(const char *cause) {
 }
 
 json_t *json_add_cause(json_t *object, const char *cause) {
-    json_object_set_new(object, "cause", cause ? json_text(cause_wording(cause).text) : json_null());
     json_object_set_new(object, "cause_id", id_json(cause));
     json_object_set_new(object, "cause_title", json_text_or_null(cause ? cause_title(cause) : NULL));
     return object;
 }
 
-json_t *causes_by_wording(json_t *by_id) {
-    json_t *out = json_object(), *group;
+json_t *causes_with_titles(const json_t *by_id) {
+    json_t *out = json_deep_copy(by_id), *group;
     const char *id;
-    json_object_foreach(by_id, id, group) {
-        json_t *key = json_text(cause_wording(id).text);
-        json_object_set(out, json_string_value(key), group);
+    json_object_foreach(out, id, group) {
         json_object_set_new(group, "id", id_json(id));
         json_object_set_new(group, "title", json_text_or_null(cause_title(id)));
-        json_decref(key);
     }
     return out;
 }

@@ -7,9 +7,8 @@ void run_set_verdict(struct run_result *out, const struct check_result *decides)
 /* If a check has this cause, moves it before the other invalid ones. A stored run keeps that order. */
 void run_follow_cause(struct run_result *r, const char *cause);
 void run_add_unknown(struct run_result *out, const char *name, const char *detail); /* also updates the verdict */
-/* Adds `cause_id`, `cause_title`, and the wording as `cause`, which may be NULL. Returns the object. */
+/* Adds `cause_id` and `cause_title`, which are null if `cause` is NULL. Returns the object. */
 json_t *json_add_cause(json_t *object, const char *cause);
-/* Takes an object with a group for each cause, whose keys are ids. Returns the form that results have: the keys are
- * wordings, and each group gets `id` and `title`. */
-json_t *causes_by_wording(json_t *by_id);
+/* Copies an object with a group for each cause, whose keys are ids. Each group gets `id` and `title`. */
+json_t *causes_with_titles(const json_t *by_id);
 json_t *run_checks_json(const struct check_result *checks, size_t count); /* as in run --json */

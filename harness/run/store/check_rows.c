@@ -64,7 +64,6 @@ const struct field check_result_fields[] = {
     {FIELD(check_result, reason, AS_STRING)},
     {FIELD(check_result, maybe_fewer, AS_FLAG)},
     {FIELD(check_result, cause, AS_TEXT)},
-    {FIELD(check_result, anomaly, AS_TEXT)},
     {FIELD(check_result, crash, AS_TEXT)},
     {FIELD(check_result, violations, AS_INTEGER)},
     {FIELD(check_result, judged, AS_INTEGER)},
@@ -103,12 +102,25 @@ static char *print_fields(const struct check_result *c) {
     return text;
 }
 
-static struct check_result parse_fields(const char *text) {
-    json_t *object = json_loads(text ? text : "", 0, NULL);
+/* 0.6.0 has stored only the wording of a cause. */
+static void convert_wording(const char *check, const char *wording, struct check_result *c) {
+    if (*c->cause || *c->crash || !*wording) return;
+    char *stored = xformat("%s: %s", check, wording);
+    struct cause_text id = cause_of_wording(stored);
+    if (strcmp(id.text, stored) != 0 && strlen(id.text) > strlen(check))
+        format_cause(c->cause, sizeof c->cause, "%s", id.text + strlen(check) + 1);
+    else
+        result_cause(c, CAUSE_VIOLATION, wording);
+    free(stored);
+}
+
+static struct check_result parse_fields(const struct check_row *row) {
+    json_t *object = json_loads(row->fields_json ? row->fields_json : "", 0, NULL);
     struct arena a = {0};
     struct check_result parsed = {0};
     fields_from_json(check_result_fields + FIELDS_IN_COLUMNS, object, &parsed, NULL, &a);
     struct check_result out = check_result_restore(&parsed);
+    convert_wording(row->name, json_text_at(object, "anomaly"), &out);
     arena_free(&a);
     json_decref(object);
     return out;
@@ -150,7 +162,7 @@ struct check_result *run_checks_of_rows(const struct check_row *rows, size_t cou
     struct check_result *checks = xcalloc(count ? count : 1, sizeof *checks);
     for (size_t i = 0; i < count; i++) {
         struct check_result *c = &checks[i];
-        *c = parse_fields(rows[i].fields_json);
+        *c = parse_fields(&rows[i]);
         c->name = xstrdup(rows[i].name);
         c->verdict = parse_verdict(rows[i].verdict);
         c->detail = xstrdup(rows[i].detail);

@@ -490,7 +490,8 @@ struct stored_options *run_options_of(const struct run_info *info, struct run_op
     const char *key;
     json_t *value;
     json_object_foreach(json_object_get(root, "sets"), key, value) {
-        if (o->sets_count == SETS_MAX || !json_is_string(value)) continue;
+        bool has_no_effect = strcmp(key, "fixed_arrivals") == 0 || strcmp(key, "client.fixed_arrivals") == 0;
+        if (o->sets_count == SETS_MAX || !json_is_string(value) || has_no_effect) continue;
         restore_set_bytes(root, key, value);
         s->sets[o->sets_count++] = (struct script_set){key, json_string_value(value)};
     }

@@ -87,7 +87,7 @@ end
 --| - `partition.groups`, `network.slow_link`, `network.storm`: they are special cases or combinations of generated
 --|   faults.
 --| - `byte_cost`, `sync_cost`, `read_cost`: a hunt uses `costs = "measured"`, which sets them all.
---| - `fixed_arrivals`, `late_after`, `traceparent`: they are meant for measuring and tracing.
+--| - `late_after`, `traceparent`: they are meant for measuring and tracing.
 --| - `extra_reads`: it is on by default, and turning it off would only hide violations.
 local function rows(d, cluster, parts)
   local kill, cut, power, stop = d:may_use "kill", d:may_use "cut", d:may_use "power", way_to_stop(d)

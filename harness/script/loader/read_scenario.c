@@ -120,7 +120,10 @@ static void read_regression(struct fields *outer, struct regression *out) {
     if (lua_istable(L, -1)) {
         struct fields f = fields_within(outer, "regression");
         out->seeds = 1;
-        fields_string(&f, "cause", &out->cause);
+        if (fields_string(&f, "cause", &out->cause)) {
+            struct cause_text id = cause_of_wording(out->cause);
+            out->cause = arena_copy(&script_of(L)->arena, id.text, strlen(id.text) + 1);
+        }
         fields_string(&f, "check", &out->check);
         fields_count(&f, "seeds", 1, REGRESSION_SEEDS_MAX, &out->seeds);
         fields_count(&f, "tried", 0, REGRESSION_SEEDS_MAX, &out->tried);

@@ -529,7 +529,6 @@ static json_t *target_json(const struct compare *k, uint32_t number, const struc
  *| @option seeds integer[] -- the first and the last seed
  *| @option all_valid boolean -- true if every run is valid
  *| @option interrupted boolean -- true if a signal ended the comparison
- *| @option availability_window_ms milliseconds -- always 0, because availability is not measured in windows
  *| @option late_after_ms milliseconds -- the [deadline](comparisons.md#late-answers) of all targets and regions
  *| @option late_after_source string -- `"set"`, the scenario's `"limit"`, `"measured"`, or `"guessed"` if too few
  *|   answers preceded the first fault or surge
@@ -543,7 +542,6 @@ static json_t *target_json(const struct compare *k, uint32_t number, const struc
  *|   `clients_needed`. If no run of a target has a metric, its `median`, `min`, `q1`, `q3` and `max` are `null`. With
  *|   regions, a run's `leader_region` is the one that led longest
  *| @option notes object[] = absent -- the notes of all runs, as in `notes-json`; a sweep has them for all its points
- *| @option warnings string[] = absent -- their texts
  *| @option shards object = absent -- the [problems that a merge found](hunts.md#shards)
  *| @option version string -- the release of harrow */
 json_t *compare_json(const struct compare *k, bool with_details) {
@@ -554,12 +552,11 @@ json_t *compare_json(const struct compare *k, bool with_details) {
     for (uint32_t i = 0; i < k->sides_count; i++)
         json_array_append_new(targets, target_json(k, i, rows, count, with_details));
     free(rows);
-    json_t *o = json_pack("{s:o, s:s, s:[I, I], s:b, s:b, s:f, s:o, s:n, s:o*, s:o}", "scenario",
-                          result_text(c->scenario), "world", c->world, "seeds", (json_int_t)k->seeds.first,
-                          (json_int_t)k->seeds.last, "all_valid", !compares_not_valid(k, 1), "interrupted",
-                          (int)interrupt_count, "availability_window_ms", 0.0, /* it has no windows */
-                          "again", json_text(c->command), "conclusions", "agreement",
-                          k->worlds ? agreement_json(c) : NULL, "targets", targets);
+    json_t *o =
+        json_pack("{s:o, s:s, s:[I, I], s:b, s:b, s:o, s:n, s:o*, s:o}", "scenario", result_text(c->scenario), "world",
+                  c->world, "seeds", (json_int_t)k->seeds.first, (json_int_t)k->seeds.last, "all_valid",
+                  !compares_not_valid(k, 1), "interrupted", (int)interrupt_count, "again", json_text(c->command),
+                  "conclusions", "agreement", k->worlds ? agreement_json(c) : NULL, "targets", targets);
     json_object_set_new(o, "late_after_ms", json_real((double)c->threshold.ns / 1e6));
     json_object_set_new(o, "late_after_source", json_string(threshold_source_names[c->threshold.source]));
     with_unprinted(o,

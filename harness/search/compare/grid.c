@@ -514,7 +514,6 @@ static json_t *with_notes(const struct grid *s, json_t *root) {
  *| @option points object[] -- each point has its `parameters` and a comparison, as in `compare-json`. `slow` marks a
  *|   run whose only failure is a missed performance limit
  *| @option notes object[] -- the notes of all runs, each once, as in `notes-json`
- *| @option warnings string[] = absent -- their texts
  *| @option shards object = absent -- the [problems that a merge found](hunts.md#shards)
  *| @option version string -- the release of harrow */
 json_t *grid_json(const struct grid *s, bool with_details) {

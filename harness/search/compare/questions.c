@@ -238,7 +238,6 @@ int study_prepare(struct study *s, const char *names, struct error *e) {
  *|   `comparisons`)
  *| @option comparisons object[] -- the comparisons behind the answers
  *| @option notes object[] -- the notes of all runs, each once, as in `notes-json`
- *| @option warnings string[] = absent -- their texts
  *| @option version string -- the release of harrow */
 json_t *study_json(const struct study *s) {
     json_t *comparisons = json_array();

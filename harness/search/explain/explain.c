@@ -76,8 +76,7 @@ static json_t *time_json(const struct point *p) {
 /*| @term explain-json [json/results]
  *| The result of `harrow explain`, and the contents of `explanation.json`.
  *| @option why string -- the reason why the run is invalid
- *| @option cause string -- the wording of the [cause](hunts.md#causes) that is explained
- *| @option cause_id string -- its id
+ *| @option cause_id string -- the id of the [cause](hunts.md#causes) that is explained
  *| @option cause_title string -- its title
  *| @option states string = absent -- for a broken [rule](log-rules.md): a table of the nodes' states before it
  *| @option nodes integer -- the number of nodes, including spare slots

@@ -391,8 +391,7 @@ static const char *why_unknown(const struct hunt *h, const json_t *untested) {
 static json_t *causes_json(const struct pool_report *r) {
     json_t *causes = json_array();
     struct pool_report v;
-    for (size_t i = 0; report_violation(r, i, &v); i++)
-        json_array_append_new(causes, json_text(cause_wording(cause_of(&v)).text));
+    for (size_t i = 0; report_violation(r, i, &v); i++) json_array_append_new(causes, json_text(cause_of(&v)));
     return causes;
 }
 
@@ -416,7 +415,7 @@ static json_t *known_json(const struct hunt *h) {
     json_t *all = json_deep_copy(h->known), *group;
     const char *name;
     json_object_foreach(all, name, group) {
-        json_object_set_new(group, "causes", causes_by_wording(json_object_get(group, "causes")));
+        json_object_set_new(group, "causes", causes_with_titles(json_object_get(group, "causes")));
     }
     return all;
 }
@@ -476,11 +475,11 @@ static json_t *untested_json(const struct hunt *h) {
  *| @option seeds_over_budget integer -- the number of runs that used up their budget of events
  *| @option cut_seeds integer[] -- the seeds whose runs `--for` interrupted
  *| @option failures object[] -- the failures, each with its `seed`, `check`, `why`, and the command `replay` that runs
- *|   the seed again. A seed counts for every check and rule that it breaks: `causes` lists them, and `cause` is the one
- *|   that decided the run, with its `cause_id` and `cause_title`
+ *|   the seed again. A seed counts for every check and rule that it breaks: `causes` lists their ids. The one that
+ *|   decided the run has `cause_id` and `cause_title`
  *| @option first_failure_seed integer -- the lowest seed that failed, or null
  *| @option causes object -- each [cause](hunts.md#causes), with its `id`, `title`, `check`, `count` and lowest
- *|   `seed`. The keys are the wordings
+ *|   `seed`. The keys are the ids
  *| @option known object -- the causes that matched each known bug
  *| @option unknown_reasons object -- why runs were unknown
  *| @option undecided_reasons object -- the part of `unknown_reasons` for undecided runs
@@ -504,7 +503,6 @@ static json_t *untested_json(const struct hunt *h) {
  *| @option shrinking object -- null, or the keys of `shrink-json`
  *| @option page string -- the path of the hunt's report, or null
  *| @option notes object[] -- the notes of all runs, each once, as in `notes-json`
- *| @option warnings string[] = absent -- their texts
  *| @option shards object = absent -- the [problems that a merge found](hunts.md#shards)
  *| @option version string -- the release of harrow */
 json_t *hunt_json(const struct hunt *h, int *status) {
@@ -528,7 +526,7 @@ json_t *hunt_json(const struct hunt *h, int *status) {
     json_object_set_new(root, "seeds_over_budget", json_integer((json_int_t)h->over_budget));
     json_object_set(root, "cut_seeds", h->cut_seeds);
     json_object_set_new(root, "failures", failures);
-    json_object_set_new(root, "causes", causes_by_wording(h->causes));
+    json_object_set_new(root, "causes", causes_with_titles(h->causes));
     json_object_set_new(root, "known", known_json(h));
     json_object_set(root, "unknown_reasons", h->reasons);
     json_object_set(root, "undecided_reasons", h->undecided_reasons);

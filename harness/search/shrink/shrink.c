@@ -293,8 +293,7 @@ static void run_search_stages(struct search *s, bool shorten_only) {
 
 /*| @term shrink-json [json/results]
  *| The result of `harrow shrink`.
- *| @option cause string -- the wording of the [cause](hunts.md#causes) that was kept
- *| @option cause_id string -- its id
+ *| @option cause_id string -- the id of the [cause](hunts.md#causes) that was kept
  *| @option cause_title string -- its title
  *| @option file string -- the path of `--write`, or else that of the shrunk scenario
  *| @option replay string -- the command that runs this file

@@ -38,7 +38,7 @@ static void add_other_cause(struct test *t, const char *cause, json_int_t seed) 
 void regression_add_run(struct test *t, const struct pool_report *r) {
     struct pool_report v;
     for (size_t i = 0; t->regression.cause && r->verdict == VERDICT_INVALID && report_violation(r, i, &v); i++) {
-        if (cause_is(v.cause, t->regression.cause))
+        if (strcmp(v.cause, t->regression.cause) == 0)
             t->failed_again++;
         else
             add_other_cause(t, v.cause, (json_int_t)(t->options.seed + (uint32_t)r->index));
@@ -56,7 +56,7 @@ json_t *regression_json(const struct test *t) {
     json_t *out =
         json_pack("{s:o, s:I, s:I, s:I, s:b, s:I, s:o}", "check", json_text(r->check), "failed", (json_int_t)r->failed,
                   "tried", (json_int_t)r->tried, "seeds", (json_int_t)r->seeds, "weak", r->is_weak, "failed_now",
-                  (json_int_t)t->failed_again, "other_causes", causes_by_wording(t->other_causes));
+                  (json_int_t)t->failed_again, "other_causes", causes_with_titles(t->other_causes));
     return json_add_cause(out, r->cause);
 }
 

@@ -348,7 +348,6 @@ static void add_notes(const struct suite *s, json_t *root) {
  *| @option baseline object = absent -- with `--baseline`: the numbers of tests that were `compared` and `recorded`
  *| @option wall_seconds seconds -- the real time that the suite took
  *| @option notes object[] -- the notes of all runs, each once, as in `notes-json`
- *| @option warnings string[] = absent -- their texts
  *| @option shards object = absent -- the [problems that a merge found](hunts.md#shards)
  *| @option version string -- the release of harrow */
 json_t *suite_json(const struct suite *s, bool with_runs) {

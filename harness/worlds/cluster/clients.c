@@ -31,7 +31,6 @@ struct cluster_client {
     uint32_t refusals; /* how often the current operation was refused */
     uint32_t reason;   /* the intern id of the last answer's error text */
     enum error_kind reason_kind;
-    bool guessed;                   /* as in struct completion */
     struct third_party_route route; /* `first` of the operation's first try, and `last` of its latest one */
     uint64_t retry_ns;              /* the time of the next try; 0 while a call is running */
 };
@@ -288,8 +287,8 @@ static void end_operation(struct cluster_client *c, enum op_status status, struc
     c->deadline_ns = UINT64_MAX;
     c->retry_ns = 0;
     c->token++;
-    struct completion done = {c->op.op,       c->slot, status,         result,        c->reason,  c->asked,
-                              c->reason_kind, true,    c->route.first, c->route.last, c->guessed, c->refused};
+    struct completion done = {c->op.op,       c->slot, status,         result,        c->reason, c->asked,
+                              c->reason_kind, true,    c->route.first, c->route.last, c->refused};
     bool answered = status == OP_OK || c->reason_kind == ERROR_MISMATCH;
     if (!c->op.through && answered) share_answer(c);
     if (!c->op.through && !answered) share_failure(c, status);
@@ -300,9 +299,6 @@ static void end_operation(struct cluster_client *c, enum op_status status, struc
 static void set_reason(struct cluster_client *c, const char *reason, enum error_kind kind) {
     c->reason = reason && *reason ? history_intern(c->cluster->world.caller.history, reason) : NO_STRING;
     c->reason_kind = kind;
-    /* A longer reason may also be a refusal, such as "cluster ID mismatch". */
-    c->guessed = kind == ERROR_MISMATCH && strcmp(reason, "mismatch") != 0;
-    if (c->guessed) world_note(&c->cluster->world, NOTE_GUESSED_MISMATCH);
 }
 
 static void set_timer(struct cluster_client *c, uint64_t due_ns) {

@@ -284,14 +284,14 @@ static void warn_caller(lua_State *L, const char *text) {
     lua_pop(L, 1);
 }
 
-/* libcurl sends a line break as it is. That is only a warning, because released versions accepted it. */
+/* libcurl sends a line break as it is. */
 static void check_headers(lua_State *L, const struct third_party_text *headers) {
     for (const struct third_party_text *header = headers; header && header->name; header++) {
         if (memchr(header->text.data, 0, header->text.size))
             luaL_error(L, "the header %s cannot contain NUL; use http.escape(text)", header->name);
         if (strpbrk(header->name, ":\r\n") || strpbrk((const char *)header->text.data, "\r\n"))
-            warn_caller(L, "a header has a line break, or a colon in its name, so the server will misread it; "
-                           "use http.escape(text)");
+            luaL_error(L, "a header has a line break, or a colon in its name, so the server would misread it; "
+                          "use http.escape(text)");
     }
 }
 

@@ -172,7 +172,6 @@ static const struct schema_field tls_fields[] = {
 void tls_read(lua_State *L, int at, struct tls *t) {
     luaL_argexpected(L, lua_istable(L, at), at, "cluster.tls or a table like it");
     struct schema_reader r = argument_reader(L, "TLS");
-    r.tolerant = true; /* released versions accepted unknown fields */
     lua_pushvalue(L, at);
     schema_read(&r, tls_fields, t);
     lua_pop(L, 1);

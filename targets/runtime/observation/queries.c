@@ -101,6 +101,22 @@ void status_check_names(const struct schema_reader *r) {
     schema_read(r, names, NULL);
 }
 
+static int check_names_of_result(lua_State *L) {
+    struct schema_reader r = result_reader(L, "status");
+    status_check_names(&r);
+    return 0;
+}
+
+/* Other errors of status() can come from a node that starts or dies, so they only fail one poll. A misspelt field would
+ * fail all polls, and leave the checks without evidence. */
+static void refuse_unknown_names(lua_State *L) {
+    lua_pushcfunction(L, check_names_of_result);
+    lua_pushvalue(L, -2);
+    if (lua_pcall(L, 1, 0, 0) == LUA_OK) return;
+    if (!atomic_load(&state_of(L)->cancelled)) target_refuse(L, lua_tostring(L, -1));
+    lua_error(L);
+}
+
 void status_query(lua_State *L, uint32_t node, struct third_party_node_state *out, struct state_report *report) {
     state_of(L)->broken = false;
     state_call(L, "status", node, 2);
@@ -108,9 +124,10 @@ void status_query(lua_State *L, uint32_t node, struct third_party_node_state *ou
     lua_pop(L, 1);
     out->role_seen = lua_istable(L, -1) || !state_of(L)->broken; /* nil after an answer: it serves in no role */
     if (!lua_istable(L, -1)) return;
+    refuse_unknown_names(L);
+
     int result = lua_gettop(L);
     struct schema_reader r = result_reader(L, "status");
-    r.tolerant = true; /* released versions accepted unknown fields */
     out->known = true;
     out->role = ROLE_FOLLOWER;
     schema_read(&r, status_fields, out);

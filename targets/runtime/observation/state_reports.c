@@ -194,9 +194,11 @@ void state_report_read(lua_State *L, const struct third_party_cluster *c, const 
     take_hash(&r, "epoch", &s->epoch);
 }
 
-static void warn_of_field(const struct schema_reader *r, const char *field, const char *text, bool fatal) {
+/* A misspelt field would weaken the rules, so it makes its line unreadable. */
+static void refuse_field(const struct schema_reader *r, const char *field, const char *text, bool fatal) {
     struct state_report *out = (struct state_report *)(uintptr_t)r->context;
-    if (!*out->ignored) snprintf(out->ignored, sizeof out->ignored, "%.230s", message_text(bytes_str(text)).text);
+    snprintf(out->ignored, sizeof out->ignored, "%.230s", message_text(bytes_str(text)).text);
+    luaL_error(r->L, "%s", text);
 }
 
 struct line_query {
@@ -215,7 +217,7 @@ static int read_object(lua_State *L) {
     lua_call(L, 1, 1);
     luaL_checktype(L, -1, LUA_TTABLE);
     state_report_read(L, q->cluster, q->services, q->node, q->out);
-    status_check_names(&(struct schema_reader){L, &q->memory, warn_of_field, .context = q->out, .tolerant = true});
+    status_check_names(&(struct schema_reader){L, &q->memory, refuse_field, .context = q->out});
     q->out->state.is_logged = true;
     return 0;
 }

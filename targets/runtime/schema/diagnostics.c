@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#define WARNINGS_MAX 64 /* a status() that passes on a whole answer could cause any number of them */
+#define WARNINGS_MAX 64 /* a status() can cause one for each role that it makes up */
 
 /* A process loads a file several times, and its threads call the functions again and again. So the warnings belong to
  * the process, which prints each one once. */
@@ -13,6 +13,7 @@ static struct warning {
     char *text; /* with its place */
 } warnings[WARNINGS_MAX];
 static size_t warnings_count;
+static struct warning refusal; /* the first one; no later run with that file gets a verdict */
 
 /* The caller holds the lock. */
 static bool takes_warning(uint64_t hash) {
@@ -44,6 +45,19 @@ const char *third_party_warning(const struct third_party_target *t, size_t numbe
     pthread_mutex_lock(&warnings_lock);
     for (size_t i = 0; t && i < warnings_count && !text; i++)
         if (warnings[i].file == t->hash && number-- == 0) text = warnings[i].text;
+    pthread_mutex_unlock(&warnings_lock);
+    return text;
+}
+
+void target_refuse(lua_State *L, const char *text) {
+    pthread_mutex_lock(&warnings_lock);
+    if (!refusal.text) refusal = (struct warning){state_of(L)->target->hash, .text = xstrdup(text)};
+    pthread_mutex_unlock(&warnings_lock);
+}
+
+const char *third_party_refusal(const struct third_party_target *t) {
+    pthread_mutex_lock(&warnings_lock);
+    const char *text = t && refusal.file == t->hash ? refusal.text : NULL;
     pthread_mutex_unlock(&warnings_lock);
     return text;
 }

@@ -35,7 +35,7 @@ static const struct schema_field install_fields[] = {
 };
 
 void install_check_fields(const struct schema_reader *r, void *unused) {
-    static const struct schema_field row = {"install", SCHEMA_TABLE, .fields = install_fields, .tolerant = true};
+    static const struct schema_field row = {"install", SCHEMA_TABLE, .fields = install_fields};
     if (!lua_isfunction(r->L, -1)) schema_read_value(r, &row, &(struct install){0});
 }
 
@@ -44,7 +44,6 @@ static int read_install(lua_State *L) {
     if (push_for_settings(L, "install") == LUA_TNIL && !third_party_has(state_of(L)->target, "install")) return 0;
     struct schema_reader r = result_reader(L, "install");
     r.memory = &in->memory;
-    r.tolerant = true;
     schema_read(&r, install_fields, in);
     return 0;
 }

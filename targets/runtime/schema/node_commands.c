@@ -31,7 +31,7 @@ struct result { /* of node(), restore() or prepare(), or one of the programs in 
 
 #define ITEMS(member) SCHEMA_COUNTED_ITEMS(struct result, member)
 #define ARGS SCHEMA_ITEMS(struct result, args), .item = &word_item, .high = ARGUMENTS_MAX
-#define ARGV SCHEMA_ITEMS(struct result, argv), .item = &word_item, .low = 1, .high = ARGUMENTS_MAX, .tolerant = true
+#define ARGV SCHEMA_ITEMS(struct result, argv), .item = &word_item, .low = 1, .high = ARGUMENTS_MAX
 
 /*| @type NodeProgram [target-files/target-shapes]
  *| One of several programs that run on a node.
@@ -243,7 +243,7 @@ void *join_variables(const struct schema_reader *r, const struct third_party_tex
     for (size_t i = 0; i < count; i++, lua_settop(r->L, top)) {
         const char *name = variables[i].name;
         if (!*name || strchr(name, '='))
-            r->report(r, "env", "env: the name of a variable cannot be empty or contain '='", !r->tolerant);
+            schema_fail(r, "env", "env: the name of a variable cannot be empty or contain '='");
         const char *text = lua_pushfstring(r->L, "%s=%s", name, (const char *)variables[i].text.data);
         env[i] = arena_copy(r->memory, text, strlen(text) + 1);
     }
@@ -475,7 +475,6 @@ static int read_command(lua_State *L) {
     const struct command_query *q = lua_touserdata(L, 1);
     struct schema_reader r = call_for_node(L, q->function, q->node, &q->out->memory);
     struct result result = {0};
-    r.tolerant = true; /* released versions accepted unknown fields */
     schema_read(&r, node_fields, &result);
     bool is_pod = third_party_pod(state_of(L)->target, q->node);
     if (result.init_count && !is_pod) schema_fail(&r, "init", "init containers need a service with the field `pod`");
@@ -546,7 +545,6 @@ static int read_pod_images(lua_State *L) {
     if (!third_party_pod(state_of(L)->target, q->node)) return 0;
     struct schema_reader r = call_for_node(L, q->function, q->node, &q->out->memory);
     struct result result = {0};
-    r.tolerant = true;
     schema_read(&r, node_fields, &result);
     q->out->init = arena_alloc(r.memory, (result.init_count + result.sidecars_count) * sizeof *q->out->init);
     for (size_t i = 0; i < result.init_count; i++)

@@ -40,7 +40,7 @@ static void read_value(const struct schema_reader *r, void *value) {
 void setting_read(const struct schema_reader *r, void *setting) {
     static const struct schema_field item = {.type = SCHEMA_ANY, .read = read_value};
     static const struct schema_field fields[] = {{"vary", VALUES(varied), .item = &item}, {NULL}};
-    static const struct schema_field values = {NULL, VALUES(values), .item = &item, .fields = fields, .tolerant = true};
+    static const struct schema_field values = {NULL, VALUES(values), .item = &item, .fields = fields};
     static char *booleans[] = {"true", "false", "true"};
     struct third_party_setting *s = setting;
     const char *name = s->name;

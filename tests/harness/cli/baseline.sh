@@ -203,7 +203,7 @@ expect_says "an outage until the end counts in the latencies" "${out//$'\n'/ }" 
 eval "run $(sed -n 's/^ *harrow \(report .*\)/\1/p' out.txt)"
 expect_said "and in the report" 0 '^all +\([0-9]{4,5}\)' 'This is a lower bound'
 outage end.lua 10 100
-same=(end.lua --time 12 --set fixed_arrivals=true)
+same=(end.lua --time 12)
 run run "${same[@]}" --target zab --seed 1
 run report --latency last --json
 p99=$(jq -r '.latency[0].groups[0] | "\(.ms.p99 | round) \(.at_least.p99)"' out.txt)

@@ -11,7 +11,7 @@ return {
   doc = "reads what nobody wrote", settings = { version = { "old", "new" } },
   node = function() return { argv = { "sleep", "1000" } } end,
   ready = yes, open = function() return {} end,
-  status = function() return { role = "leader", trem = 1 } end,
+  status = function() return { role = "chief" } end,
   operations = { read = function() return ok(123456) end, write = function() return ok() end,
     cas = function() return fail("mismatch") end },
 }
@@ -21,7 +21,7 @@ echo 'return { nodes = 1, time = 1, min_ops = 1, workload = register { keys = 1,
 
 expect_warning() {
     run "$@" upgrade.lua --seeds 1..2 --json
-    expect "$1 --json has the warning once" [ "$(jq '[.warnings[] | select(test("trem"))] | length' out.txt)" = 1 ]
+    expect "$1 --json has the warning once" [ "$(jq '[.notes[].text | select(test("chief"))] | length' out.txt)" = 1 ]
 }
 expect_warning hunt --target ./gone.lua --no-shrink --no-report
 expect_warning test --target ./gone.lua

@@ -65,7 +65,6 @@ client.timeout|0.01|seen seen seen seen|"reason": "timeout|network.latency = 0.0
 client.try_timeout|0.001|hash shared - -
 client.pinned|true|seen seen seen seen|each client stays with its node|nemesis = kill_n2
 client.late_after|0.2|shared shared shared shared
-client.fixed_arrivals|true|shared shared shared shared
 client.traceparent|true|- above shared above
 network.latency|0.05|seen seen seen seen|writes are slow
 network.jitter|0.4|seen seen seen seen|writes are slow|clients = 60

@@ -58,7 +58,7 @@ static void each_row_reaches_each_output(void **state) {
         assert_int_equal(json_array_size(notes), !is_hidden);
         if (!is_hidden) {
             assert_string_equal(json_text_at(json_array_get(notes, 0), "id"), row->id);
-            assert_string_equal(json_string_value(json_array_get(json_object_get(result, "warnings"), 0)), "the text");
+            assert_string_equal(json_text_at(json_array_get(json_object_get(result, "notes"), 0), "text"), "the text");
             assert_in_all_outputs(result, "the text (2 runs; first seed 5)", path);
         }
         json_decref(result);

@@ -81,7 +81,7 @@ local function ask(cluster, node)
     raw("whole", text)
   end
   print("expect", c:post("/body", "last", { headers = { Expect = "100-continue" }, timeout = 0.5 }))
-  c:get("/", { headers = { Name = "a\r\nOther: b" } })
+  print("header", pcall(c.get, c, "/", { headers = { Name = "a\r\nOther: b" } }))
   c:request("HEAD", "/", "body")
   print("name", http.connect("https://n1:8000", cluster.tls):get("/"))
   print("random", math.randomseed(), math.random(1 << 40))
@@ -120,8 +120,8 @@ check_requests() { # world
 
 ask
 check_requests sim
-expect_says "a line break in a header gets a warning" "$err" 'echo.lua:[0-9]+: warning: a header has a line break'
-expect_says "so does a body that is not sent" "$err" 'echo.lua:[0-9]+: warning: the body of a HEAD'
+expect_says "a line break in a header is an error" "$(answers header 1-)" '^false .*a header has a line break'
+expect_says "a body that is not sent gets a warning" "$err" 'echo.lua:[0-9]+: warning: the body of a HEAD'
 expect_same "no request waits for 100 Continue" "$(answers expect 1)" 200
 expect_none "the libraries see the simulated time of day" \
     "$(awk -v now="$(answers time 1)" '/^clocks / && ($3 < now - 60 || $3 > now + 60)' err.txt | head -n 3)"

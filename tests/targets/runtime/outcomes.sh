@@ -48,13 +48,11 @@ expect_check "a request that is refused to the end is no mismatch" success inval
 toy_operations 'read = function() return ok(nil) end, write = function() return ok() end,
   cas = function() return fail("value mismatch") end'
 judge ./toy.lua
-expect_check "a cas may mismatch in other words" success valid
-expect_says "and the result says that harrow guessed" "$out$err" 'only contains the word "mismatch"'
-expect_check "no verdict rests on that guess alone" load unknown 'no cas succeeded, and "value mismatch" may be'
+expect_check "nor is a longer reason with that word" success invalid
 toy_operations 'read = function() return ok(nil) end, write = function() return ok() end,
-  cas = function() return math.random(2) == 1 and ok() or fail("value mismatch") end'
+  cas = function() return fail("mismatch") end'
 judge ./toy.lua
-expect_status "a cas that also succeeds keeps its own words" 0
+expect_check "a mismatch is an answer" success valid
 
 scenario 'workload = register { clients = 10, rate = 20, mix = { read = 1 } },
   checks = { latency { p99 = 0.45 } }'

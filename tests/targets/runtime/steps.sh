@@ -192,28 +192,25 @@ sed 's/c:during.*0.05)/for _ = 1, 2 do & sleep(0.4) end/; s/time = 1/time = 2/' 
 run run twice.lua --target ./waits.lua --seed 1 --no-report
 expect "a new start cancels started" [ "$(grep '^waits: n2' err.txt | xargs)" = "waits: n2 1 waits: n2 3" ]
 
-target misspelt.lua <<'END'
+target setting.lua <<'END'
 settings = { flush = "always" },
 prepare = function(cluster) return cluster.settings.flsuh end,
-node = function() return { argv = { "sleep", "1000" }, file = {} } end,
-status = function() return { role = "leader", aplied = 1 } end,
 END
+target node.lua <<<'node = function() return { argv = { "sleep", "1000" }, file = {} } end,'
+target status.lua <<<'status = function() return { role = "leader", aplied = 1 } end,'
 for world in sim local; do
-    run run once.lua --target ./misspelt.lua --world $world --seed 1 --no-report --json
-    expect_status "$world: what harrow ignores does not change the verdict" 0
-    for warning in "15: there is no setting 'flsuh'" "16: node: [a-z ]* 'file'" "17: status: [a-z ]* 'aplied'"; do
-        expect_says "$world: but the result has line ${warning%%:*}" "$out" "\"warning\": .*misspelt.lua:$warning"
+    run run once.lua --target ./setting.lua --world $world --seed 1 --no-report --json
+    expect_says "$world: a misspelt setting is in the result" "$status $(jq -c .notes out.txt)" "^0 .*lua:15: .*'flsuh'"
+    for case in node:file status:aplied; do
+        expect_refused "$world: a misspelt field of ${case%:*} is an error" "${case%:*}.lua:14: .*'${case#*:}'" \
+            run once.lua --target "./${case%:*}.lua" --world $world --seed 1 --no-report
     done
 done
 
 target wordy.lua <<'END'
-status = function()
-  local answer = { role = "leader" }
-  for i = 1, 70 do answer["field" .. i] = i end
-  return answer
-end,
+status = function() return { role = "role " .. math.random(1000) } end,
 END
-run hunt once.lua --target ./wordy.lua --seeds 1 --jobs 1 --json
+run hunt once.lua --time 10 --target ./wordy.lua --seeds 1 --jobs 1 --json
 expect_says "a hunt says that it has cut the warnings" "$out" 'more warnings than fit here'
 expect_says "and so does the process that prints them" "$err" 'warning: the target file has more warnings'
 

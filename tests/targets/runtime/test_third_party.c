@@ -445,10 +445,6 @@ static void expect_warning(const char *fields, const char *warning) {
 }
 
 static void what_is_ignored_gets_a_warning(void **state) {
-    expect_warning("node = function() return { argv = { 'x' },\nfile = {} } end",
-                   "t.lua:4: node: harrow ignores the unknown field 'file'; did you mean 'files'?");
-    expect_warning("status = function() return { role = 'leader',\naplied = 1 } end",
-                   "t.lua:4: status: harrow ignores the unknown field 'aplied'; did you mean 'applied'?");
     expect_warning("ready = function(c)\nreturn c.settings.flsuh end",
                    "t.lua:5: there is no setting 'flsuh', so it is nil; did you mean 'flush'?");
     expect_warning("ready = function(c) return c.settings.flush or c.settings.reads or c.settings[1] end", "");

@@ -98,6 +98,7 @@ void states_on_start(struct cluster *c, uint8_t node) {
 void states_on_log_line(struct cluster *c, uint8_t node, struct bytes line, enum line_loss loss, uint64_t time_ns) {
     struct node_states *all = &c->world.activity.states;
     struct state_report report;
+    *report.ignored = 0;
     struct state_sources *sources = &nodes_of(c)->states;
     if (world_is_byzantine(&c->world, node)) return;
     enum state_line kind = third_party_read_state_line(nodes_of(c)->pool, node, line, &report);
@@ -116,6 +117,6 @@ void states_on_log_line(struct cluster *c, uint8_t node, struct bytes line, enum
         all->cut_lines++;
     } else if (all->unread_lines++ == 0) {
         string_append(all->first_unread, sizeof all->first_unread, "%s: %.200s", node_name(node).text,
-                      message_text(line).text);
+                      *report.ignored ? report.ignored : message_text(line).text);
     }
 }

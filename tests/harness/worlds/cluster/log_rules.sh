@@ -116,13 +116,13 @@ expect_run "but not an object that spans lines, again and again" 2 'harrow canno
 try "echo 'level=info harrow_state=\"{term:7}\"'" "$raft"
 expect_run "nor a text in the place of the object" 2 'harrow cannot read 3 log lines'
 try 'say "\"term\": 1"; say "\"term\": 2, \"comit\": 3"' "$raft"
-expect_run "so is an unknown field" 0 "ignores the unknown field 'comit'; did you mean 'commit'"
+expect_run "nor an unknown field" 2 "unknown field 'comit'; did you mean 'commit'"
 try 'say "\"term\": 1"; say "\"term\": 2, \"vote\": \"alice\""' "$raft"
-expect_run "and a vote for no node" 0 'ignores .vote.: alice is not the number, name or address of a node'
-try 'say "\"term\": 2"; say "\"term\": 1, \"comit\": 3"; say oops' "$raft"
-expect_run "a violation says what was ignored, too" 1 "fell to 1 from 2.*unknown field 'comit'.*left out: 3 lines"
-try "say '$leads, \"comit\": 3'" 'rules = "one_leader",' 'nodes = 1,'
-expect_run "so does one_leader alone" 0 "terms +valid .*unknown field 'comit'"
+expect_run "a vote for no node is ignored aloud" 0 'ignores .vote.: alice is not the number, name or address of a node'
+try 'say "\"term\": 2"; say "\"term\": 1, \"vote\": \"alice\""; say oops' "$raft"
+expect_run "a violation says what was ignored, too" 1 "fell to 1 from 2.*ignores .vote.*left out: 3 lines"
+try "say '$leads, \"vote\": \"alice\"'" 'rules = "one_leader",' 'nodes = 1,'
+expect_run "so does one_leader alone" 0 "terms +valid .*ignores .vote"
 try "say '$leads'"
 expect_run "without rules, the summary says that states are not checked" 0 'checks passed; not checked: .*no .rules.'
 go --no-invariants
