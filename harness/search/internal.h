@@ -125,3 +125,8 @@ uint32_t plan_founders(const struct plan *p); /* the number of nodes at the star
  * certain; if that time is unknown, it is when the failure became visible. */
 void story_write(struct run_options o, const struct run_result *failure, const struct history *h, uint64_t certain_ns,
                  json_t *explanation);
+
+/* scenario_text.c */
+void put_without_pragmas(struct buffer *out, struct bytes text);
+/* Writes the pragma line with these options, except for the mutant and the parameters that are already filled in. */
+void pragma_write(const struct run_options *o, const struct script *drawn, struct buffer *text);

@@ -22,7 +22,7 @@
 #include <unistd.h>
 
 #include "base/program.h"
-#include "nemesis/process/internal.h"
+#include "nemesis/process/confinement_internal.h"
 
 #define NAMESPACE_FLAGS (CLONE_NEWPID | CLONE_NEWNS | CLONE_NEWUTS | CLONE_NEWIPC)
 #define CHANNEL_FD 0                 /* in the guard */
@@ -36,51 +36,6 @@ static const int kept_capabilities[] = {CAP_CHOWN,    CAP_DAC_OVERRIDE, CAP_FOWN
                                         CAP_SETUID,   CAP_SETGID,       CAP_SETPCAP,          CAP_SETFCAP,   CAP_KILL,
                                         CAP_IPC_LOCK, CAP_NET_RAW,      CAP_NET_BIND_SERVICE, CAP_SYS_CHROOT};
 
-/* Indexes of descriptors: the caller's PID namespace, and the guard's namespaces, root and working folder. If there is
- * an init or a pause container, PIDS is its namespace. */
-enum handle { OWN_PIDS, PIDS, IPC, HOST, MOUNTS, ROOT, FOLDER, HANDLES };
-
-struct guard_request {
-    enum {
-        GUARD_SIGNAL,
-        GUARD_SHOW,    /* only without a view */
-        GUARD_COPY,    /* likewise */
-        GUARD_PROVIDE, /* only with a view */
-        GUARD_LEAVE_PROC,
-        GUARD_AWAIT_EXITS,
-        GUARD_ANSWER,
-    } kind;
-    int number;      /* the signal, or the index of the private folder */
-    char name[1024]; /* a path in that folder, or the absolute path to provide */
-    char real[1024]; /* the latter without links */
-    bool read_only;
-};
-
-struct confinement {
-    char *host_name, *hosts, *resolver_options;
-    bool needs_dns;
-    const struct confinement_view *view;
-    int network;
-    struct user_ids user;
-    struct user_groups groups;
-    uint32_t reboots;
-    pid_t guard;
-    int handles[HANDLES];
-    int init;                  /* a pidfd, or -1 */
-    dev_t guard_proc;          /* the device of the /proc that lists the guard; an init covers it with its own */
-    struct confinement *first; /* the container of its pod with the number 0; may be itself */
-    struct confinement *containers[PROGRAMS_MAX]; /* this and the next three are used only in that one */
-    uint32_t sandbox_number;
-    int sandbox_ipc;           /* the IPC namespace of the views with that number, unless it is 0 */
-    struct confinement *pause; /* has their PID namespace if they share one; otherwise NULL */
-    bool shares_pids;
-    pthread_mutex_t lock; /* protects the members below */
-    int channel;
-    struct guard_request *shown; /* what confinement_show has requested; a reboot requests it again */
-    size_t shown_count;
-};
-
-static void show_named_entries(struct confinement *c, const char *text, bool follow);
 static pid_t fork_inside(const struct confinement *c);
 
 /* Programs can read the command line of process 1, and harrow's must not change a run. If its last byte is not NUL,
@@ -190,14 +145,13 @@ static int join_sandbox(struct confinement *c, struct setup_result *r) {
     return 0;
 }
 
-static void send_request(const struct confinement *c, const struct guard_request *q) {
+void guard_send(const struct confinement *c, const struct guard_request *q) {
     while (send(c->channel, q, sizeof *q, MSG_NOSIGNAL) < 0 && errno == EINTR) continue;
 }
 
-/* Returns when the guard has served all earlier requests. */
-static void await_guard(const struct confinement *c) {
+void guard_await(const struct confinement *c) {
     char byte;
-    send_request(c, &(struct guard_request){.kind = GUARD_ANSWER});
+    guard_send(c, &(struct guard_request){.kind = GUARD_ANSWER});
     while (recv(c->channel, &byte, 1, 0) < 0 && errno == EINTR) continue;
 }
 
@@ -217,8 +171,8 @@ static int join_pause(struct confinement *c, struct error *e) {
     struct confinement *first = c->first;
     if (!first->pause) first->pause = confinement_new(&(struct confinement_options){"pause", "", first->network}, e);
     if (!first->pause) return -1;
-    send_request(c, &(struct guard_request){.kind = GUARD_LEAVE_PROC});
-    await_guard(c);
+    guard_send(c, &(struct guard_request){.kind = GUARD_LEAVE_PROC});
+    guard_await(c);
 
     c->shares_pids = dup3(first->pause->handles[PIDS], c->handles[PIDS], O_CLOEXEC) >= 0;
     pid_t helper = c->shares_pids ? fork_inside(c) : -1;
@@ -242,8 +196,8 @@ static int boot(struct confinement *c, struct error *e) {
         return error_set(e, "cannot confine the nodes: cannot set up %s: %s%s%s", r.subject, strerror(r.error),
                          has_cure ? "; " : "", has_cure ? confinement_advice(r.error) : "");
     }
-    for (size_t i = 0; i < c->shown_count; i++) send_request(c, &c->shown[i]);
-    if (c->shown_count) await_guard(c);
+    for (size_t i = 0; i < c->shown_count; i++) guard_send(c, &c->shown[i]);
+    if (c->shown_count) guard_await(c);
     return c->view && c->view->shares_pids ? join_pause(c, e) : 0;
 }
 
@@ -353,171 +307,16 @@ void confinement_free(struct confinement *c) {
     free(c);
 }
 
-static bool was_requested(const struct confinement *c, const struct guard_request *q) {
-    for (size_t i = 0; i < c->shown_count; i++)
-        if (c->shown[i].kind == q->kind && c->shown[i].number == q->number && strcmp(c->shown[i].name, q->name) == 0)
-            return true;
-    return false;
-}
-
-static void request_for_each_boot(struct confinement *c, const struct guard_request *q) {
-    c->shown = xrealloc(c->shown, (c->shown_count + 1) * sizeof *c->shown);
-    c->shown[c->shown_count++] = *q;
-    send_request(c, q);
-}
-
-/* Shows an entry of a private folder, and what it links to. Returns false if the machine has no such entry. */
-static bool show_entry(struct confinement *c, int folder, const char *name, size_t size, bool follow) {
-    struct guard_request q = {.kind = GUARD_SHOW, .number = folder};
-    char path[sizeof q.name + 16], target[PATH_MAX];
-    struct stat st;
-    if (size >= sizeof q.name) return false;
-    memcpy(q.name, name, size);
-    if (strcmp(q.name, ".") == 0 || strcmp(q.name, "..") == 0) return false;
-    if (was_requested(c, &q)) return true;
-    snprintf(path, sizeof path, "%s/%s", private_folders[folder], q.name);
-    if (lstat(path, &st)) return false;
-    request_for_each_boot(c, &q);
-    if (follow && S_ISLNK(st.st_mode) && realpath(path, target)) show_named_entries(c, target, false);
-    return true;
-}
-
-/* A name may contain spaces and the like, so this tries each place where it may end, and takes the longest. */
-static void show_named_entries(struct confinement *c, const char *text, bool follow) {
-    for (int i = 0; i < TEMPORARY_FOLDERS; i++) {
-        for (const char *at = text; (at = strstr(at, private_folders[i]));) {
-            at += strlen(private_folders[i]);
-            if (*at != '/') continue;
-            const char *name = at + strspn(at, "/");
-            for (size_t longest = strcspn(name, "/"), size = longest; size > 0; size--)
-                if ((size == longest || strchr(AFTER_A_PATH, name[size])) && show_entry(c, i, name, size, follow))
-                    break;
-        }
-    }
-}
-
-static bool is_in_shared_run_folder(const struct confinement *c, const char *name) {
-    for (size_t i = 0; i < c->shown_count; i++) {
-        const struct guard_request *q = &c->shown[i];
-        size_t size = strlen(q->name);
-        if (q->kind == GUARD_SHOW && q->number == RUN_FOLDER && strncmp(name, q->name, size) == 0 && name[size] == '/')
-            return true;
-    }
-    return false;
-}
-
-static void provide_run_file(void *confinement, const char *path) {
-    struct guard_request q = {.kind = GUARD_COPY, .number = RUN_FOLDER};
-    if (strncmp(path, RUN_PREFIX, strlen(RUN_PREFIX)) != 0)
-        show_named_entries(confinement, path, false);
-    else if ((size_t)snprintf(q.name, sizeof q.name, "%s", path + strlen(RUN_PREFIX)) < sizeof q.name &&
-             !was_requested(confinement, &q) && !is_in_shared_run_folder(confinement, q.name))
-        request_for_each_boot(confinement, &q);
-}
-
-/* A shared folder needs no copy. It may also hold a node's disk, where a lookup could wait for a disk fault. */
-static void copy_named_run_files(struct confinement *c, const char *text) {
-    for (const char *at = text; (at = strstr(at, RUN_PREFIX)); at++)
-        if (!is_in_shared_run_folder(c, at + strlen(RUN_PREFIX))) run_file_find(at, provide_run_file, c);
-}
-
-void confinement_show(struct confinement *c, const char *text) {
-    pthread_mutex_lock(&c->lock);
-    size_t before = c->shown_count;
-    if (!c->view) show_named_entries(c, text, true);
-    if (!c->view) copy_named_run_files(c, text);
-    if (c->shown_count > before) await_guard(c);
-    pthread_mutex_unlock(&c->lock);
-}
-
-void confinement_follow_links(struct confinement *c, const char *text) {
-    pthread_mutex_lock(&c->lock);
-    size_t before = c->shown_count;
-    if (!c->view) run_file_find(text, provide_run_file, c);
-    if (c->shown_count > before) await_guard(c);
-    pthread_mutex_unlock(&c->lock);
-}
-
-void confinement_each_copy(struct confinement *c, path_visitor *visit, void *ctx) {
-    pthread_mutex_lock(&c->lock);
-    for (size_t i = 0; i < c->shown_count; i++) {
-        char path[PATH_MAX];
-        struct stat st;
-        snprintf(path, sizeof path, RUN_PREFIX "%s", c->shown[i].name);
-        if (c->shown[i].kind == GUARD_COPY && lstat(path, &st) == 0 && S_ISREG(st.st_mode)) visit(ctx, path);
-    }
-    pthread_mutex_unlock(&c->lock);
-}
-
-static void show_all_entries(struct confinement *c, int folder) {
-    DIR *d = opendir(private_folders[folder]);
-    if (!d) return;
-    for (const struct dirent *entry; (entry = readdir(d));)
-        show_entry(c, folder, entry->d_name, strlen(entry->d_name), true);
-    closedir(d);
-}
-
-void confinement_share(struct confinement *c, const char *path) {
-    char real[PATH_MAX];
-    if (!realpath(path, real)) return;
-    pthread_mutex_lock(&c->lock);
-    show_named_entries(c, path, true);
-    show_named_entries(c, real, true);
-    for (int i = 0; i < TEMPORARY_FOLDERS; i++)
-        if (strcmp(path, private_folders[i]) == 0) show_all_entries(c, i);
-    const char *name = real + strlen(RUN_PREFIX);
-    if (strncmp(real, RUN_PREFIX, strlen(RUN_PREFIX)) == 0) show_entry(c, RUN_FOLDER, name, strlen(name), false);
-    await_guard(c);
-    pthread_mutex_unlock(&c->lock);
-}
-
-static void provide_path(struct confinement *c, const char *path, bool is_writable) {
-    struct guard_request q = {.kind = GUARD_PROVIDE, .read_only = !is_writable};
-    char real[PATH_MAX];
-    if ((size_t)snprintf(q.name, sizeof q.name, "%s", path) >= sizeof q.name || was_requested(c, &q)) return;
-    if (!realpath(path, real) || strcmp(real, "/") == 0 || strlen(real) >= sizeof q.real) return;
-    strcpy(q.real, real);
-
-    size_t earlier = c->shown_count;
-    request_for_each_boot(c, &q);
-    for (size_t i = 0; i < earlier; i++) { /* the new mount covers those below it */
-        struct guard_request inner = c->shown[i];
-        if (inner.kind == GUARD_PROVIDE && path_is_within(inner.name, path)) request_for_each_boot(c, &inner);
-    }
-}
-
-/* A container needs a /tmp of its own that it can write to. */
-static void provide_entries(struct confinement *c, const char *folder, bool is_writable) {
-    DIR *d = opendir(folder);
-    if (!d) return;
-    for (const struct dirent *entry; (entry = readdir(d));) {
-        char *path = xformat("%s/%s", folder, entry->d_name);
-        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0) provide_path(c, path, is_writable);
-        free(path);
-    }
-    closedir(d);
-}
-
-void confinement_provide(struct confinement *c, const char *path, bool is_writable) {
-    bool is_temporary = false;
-    for (int i = 0; i < TEMPORARY_FOLDERS; i++) is_temporary |= strcmp(path, private_folders[i]) == 0;
-    pthread_mutex_lock(&c->lock);
-    size_t before = c->shown_count;
-    (is_temporary ? provide_entries : provide_path)(c, path, is_writable);
-    if (c->shown_count > before) await_guard(c);
-    pthread_mutex_unlock(&c->lock);
-}
-
 void confinement_signal(struct confinement *c, int signal) {
     pthread_mutex_lock(&c->lock);
-    send_request(c, &(struct guard_request){.kind = GUARD_SIGNAL, .number = signal});
+    guard_send(c, &(struct guard_request){.kind = GUARD_SIGNAL, .number = signal});
     pthread_mutex_unlock(&c->lock);
 }
 
 void confinement_await(struct confinement *c, bool exits) {
     pthread_mutex_lock(&c->lock);
-    if (exits) send_request(c, &(struct guard_request){.kind = GUARD_AWAIT_EXITS});
-    await_guard(c);
+    if (exits) guard_send(c, &(struct guard_request){.kind = GUARD_AWAIT_EXITS});
+    guard_await(c);
     pthread_mutex_unlock(&c->lock);
 }
 
@@ -632,8 +431,8 @@ pid_t confinement_fork_init(struct confinement *c) {
     int channel[2];
     if (pipe2(channel, O_CLOEXEC)) return -1;
     pthread_mutex_lock(&c->lock);
-    send_request(c, &(struct guard_request){.kind = GUARD_LEAVE_PROC});
-    await_guard(c);
+    guard_send(c, &(struct guard_request){.kind = GUARD_LEAVE_PROC});
+    guard_await(c);
 
     pid_t pid = fork_inside(c);
     if (pid == 0) clone_init(channel[1]);

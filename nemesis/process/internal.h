@@ -1,6 +1,6 @@
 /* Private to nemesis/process. launch.c starts children; process.c kills and watches them; slow.c slows them down;
  * intercept.c intercepts their syncs, execs and waits; children.c notices the crashes of their descendants; stack.c
- * reads stacks; clock_patch.c patches their clocks; confinement.c, confinement_mounts.c, run_files.c and
+ * reads stacks; clock_patch.c patches their clocks; confinement*.c, run_files.c and
  * hidden_files.c confine them; users.c and inject.c let them change their user. */
 #pragma once
 

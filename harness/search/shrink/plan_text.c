@@ -4,6 +4,8 @@
 
 #include <unistd.h>
 
+#include "harness/search/shrink/lua_values.h"
+
 #include "base/lua/bundle.h"
 #include "base/paths.h"
 
@@ -12,21 +14,6 @@
 #define CHANGES_BEGIN "local changes = {"
 #define OPERATIONS_BEGIN "  operations = {"
 #define PACED_NS_MAX (600 * NS_PER_S) /* a longer delay stands for "never", and may be at the limit of its field */
-
-static void put_quoted(struct buffer *out, const char *before, struct bytes text, char quote) {
-    buffer_printf(out, "%s%c", before, quote);
-    for (const uint8_t *c = text.data; c < text.data + text.size; c++) {
-        if (*c < ' ' || *c > '~' || *c == (uint8_t)quote || *c == '\\')
-            buffer_printf(out, "\\%03u", *c);
-        else
-            buffer_append(out, c, 1);
-    }
-    buffer_append(out, &quote, 1);
-}
-
-static void put_string(struct buffer *out, const char *before, struct bytes text) {
-    put_quoted(out, before, text, '"');
-}
 
 /* The arguments of a task are JSON, which is easier to read in single quotes. */
 static void put_text_field(struct buffer *out, const char *text) {
@@ -175,72 +162,6 @@ static void put_event(struct buffer *out, const struct plan *p, const struct jou
     buffer_printf(out, " },\n");
 }
 
-/* Copies a JSON string as a Lua string, and returns its end. Their escapes differ only in those with a code, which
- * exact_json_write uses only for single bytes. */
-static const char *put_json_string(struct buffer *out, const char *at) {
-    buffer_append(out, at++, 1);
-    while (*at != '"') {
-        size_t size = *at != '\\' ? 1 : at[1] == 'u' ? 6 : 2;
-        if (size == 6)
-            buffer_printf(out, "\\x%.2s", at + 4);
-        else
-            buffer_append(out, at, size);
-        at += size;
-    }
-    buffer_append(out, at, 1);
-    return at + 1;
-}
-
-/* Writes the compact JSON value at `at` as Lua, and returns its end. */
-static const char *put_json(struct buffer *out, const char *at) {
-    if (*at == '"') return put_json_string(out, at);
-    if (*at != '[' && *at != '{') {
-        int size = (int)strcspn(at, ",]}");
-        bool is_literal = *at == 't' || *at == 'f' || (size <= 18 && strspn(at, "-0123456789") == (size_t)size);
-        buffer_printf(out, is_literal ? "%.*s" : *at == 'n' ? "json.%.*s" : "json.number \"%.*s\"", size, at);
-        return at + size;
-    }
-
-    bool is_object = *at++ == '{';
-    buffer_printf(out, is_object && *at == '}' ? "json.object {" : "{");
-    while (*at != ']' && *at != '}') {
-        if (*at == ',') buffer_append(out, at++, 1);
-        buffer_printf(out, is_object ? " [" : " ");
-        if (is_object) {
-            at = put_json_string(out, at) + 1;
-            buffer_printf(out, "] = ");
-        }
-        at = put_json(out, at);
-    }
-    buffer_printf(out, " }");
-    return at + 1;
-}
-
-/* If `numbers` is not NULL, the integers are renumbered 1, 2, 3, ... in the order in which they first appear. */
-static void put_value(struct buffer *out, const char *before, const struct history *h, struct value v,
-                      struct map64 *numbers) {
-    if (v.kind == VALUE_INT && numbers) {
-        uint64_t *number = map64_put(numbers, (uint64_t)v.integer, NULL);
-        if (*number == 0) *number = numbers->count;
-        v.integer = (int64_t)*number;
-    }
-    if (v.kind == VALUE_NIL) buffer_printf(out, "%snil", before);
-    if (v.kind == VALUE_INT) buffer_printf(out, "%s%ld", before, v.integer);
-    if (v.kind == VALUE_STRING) put_string(out, before, history_text_bytes(h, v.string));
-    if (v.kind == VALUE_JSON) {
-        buffer_printf(out, "%s", before);
-        put_json(out, history_text(h, v.string));
-    }
-    if (v.kind != VALUE_LIST) return;
-    bool has_only_nil = v.size > 0; /* without a mark, that would be the object { n = 2 } */
-    for (uint32_t i = 0; i < v.size; i++) has_only_nil &= h->pool[v.first + i].kind == VALUE_NIL;
-    buffer_printf(out, "%s%s{", before, has_only_nil ? "json.array " : "");
-    for (uint32_t i = 0; i < v.size; i++) put_value(out, i ? ", " : " ", h, h->pool[v.first + i], numbers);
-    if (v.size && h->pool[v.first + v.size - 1].kind == VALUE_NIL) buffer_printf(out, ", n = %u", v.size);
-    buffer_printf(out, " }");
-}
-
-/* Returns the name of an operation in a scenario, which may differ from the name that the history records. */
 static const char *operation_name(const struct plan *p, uint32_t op) {
     uint16_t recorded = p->origin->history->f[op];
     for (uint16_t f = 0; f < OP_CUSTOM; f++)
@@ -418,52 +339,11 @@ static struct bytes scenario_to_embed(const struct plan *p) {
     return bytes_of(begin, (size_t)(end - begin));
 }
 
-static void put_without_pragmas(struct buffer *out, struct bytes text) {
-    for (const char *line = (const char *)text.data, *end = line + text.size; line < end;) {
-        size_t size = strcspn(line, "\n");
-        if (strncmp(line, PRAGMA, strlen(PRAGMA)) != 0) buffer_printf(out, "%.*s\n", (int)size, line);
-        line += size + (line + size < end);
-    }
-}
-
 static void embed_scenario(struct buffer *out, struct bytes text) {
     lua_source(&text, NULL);
     buffer_printf(out, ORIGINAL_BEGIN);
     put_without_pragmas(out, text);
     buffer_printf(out, ORIGINAL_END);
-}
-
-/* Writes the pragma line with these options, except for the mutant and the parameters that are already filled in. */
-static void pragma_write(const struct run_options *o, const struct script *drawn, struct buffer *text) {
-    buffer_printf(text, PRAGMA " --target %s --seed %lu", o->target, o->seed);
-    if (o->time_ns) buffer_seconds(text, " --time ", o->time_ns);
-    for (size_t i = 0; i < o->sets_count; i++) {
-        const struct script_set *s = &o->sets[i];
-        if (!script_uses_up(drawn, s->key)) buffer_printf(text, " --set %s=%s", s->key, s->value);
-    }
-    for (int k = 0; k < FAULT_KINDS; k++)
-        if (o->without >> k & 1) buffer_printf(text, " --without %s", fault_kinds[k].name);
-    buffer_printf(text, "\n");
-}
-
-bool draw_scenario(const struct run_options *o, struct buffer *out, struct error *e) {
-    struct run_options printed = *o;
-    printed.only_printed = true;
-    struct script *s = run_load_script(&printed, e);
-    if (!s) return false;
-    char *text = script_drawn_text(s, o->scenario_text);
-    if (text) {
-        pragma_write(o, s, out);
-        if (script_scenario(s)->drawn_faults) /* the draw may have used up a --set of these lines */
-            put_without_pragmas(out, bytes_str(text));
-        else
-            buffer_printf(out, "%s", text);
-    } else {
-        error_set(e, "%s has no between() that a single value could replace", o->scenario_name);
-    }
-    free(text);
-    script_free(s);
-    return out->size > 0;
 }
 
 static struct run_options run_options_for(const struct plan *p, bool standalone) {
