@@ -198,7 +198,8 @@ $(definitions): $(program)
 	$(Q)mkdir -p $(@D) && $(program) --definitions >$@
 
 # Plain `make` installs no packages, and must work without the converter. A directory changes when a page is removed.
-$(reference)/index.html: $(program) README.md CONTRIBUTING.md $(wildcard docs docs/* docs/*/* docs/*/*/*.md)
+$(reference)/index.html: $(program) README.md CHANGELOG.md CONTRIBUTING.md \
+		$(wildcard docs docs/* docs/*/* docs/*/*/*.md)
 	$(call say,GEN)
 	$(Q)rm -rf $(@D) && if command -v cmark-gfm >/dev/null; then $(program) --reference $(@D); else \
 		echo "the HTML reference is left out, because cmark-gfm is missing; 'make deps' installs it" >&2; fi
@@ -317,7 +318,7 @@ install: all ## install everything under PREFIX=/usr/local, the library in LIBDI
 		install -D -m 644 targets/$$file $(root)/share/harrow/$$file || exit; done
 	cp -R docs/examples $(root)/share/harrow && chmod -R u=rwX,go=rX $(root)/share/harrow/examples
 	rm -rf $(documentation)/docs $(documentation)/html
-	find README.md CONTRIBUTING.md LICENSE docs -type f -exec install -D -m 644 {} $(documentation)/{} ';'
+	find README.md CHANGELOG.md CONTRIBUTING.md LICENSE docs -type f -exec install -D -m 644 {} $(documentation)/{} ';'
 	[ ! -d $(reference) ] || { cp -R $(reference) $(documentation) && chmod -R u=rwX,go=rX $(documentation)/html; }
 	ln -sfn ../../harrow/scenarios $(documentation)/scenarios
 	ln -sfn ../../harrow/targets $(documentation)/targets

@@ -91,7 +91,7 @@ end
 function site.write(all)
   local generated, linked_lines = reference.pages(all), reference.linked_lines()
   local menu = list.flat { { { name = "docs/README", title = "Manual" } }, generated }
-  for _, path in ipairs(list.flat { { "README.md", "CONTRIBUTING.md" }, all.pages }) do
+  for _, path in ipairs(list.flat { { "README.md", "CHANGELOG.md", "CONTRIBUTING.md" }, all.pages }) do
     write_page({ name = path:match("(.*)%.md$"), base = path:match(".*/") or "",
       markdown = assert(manual.read(path), path):gsub("[^\n]+", linked_lines) }, menu, all.directory)
   end

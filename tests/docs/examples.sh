@@ -110,7 +110,7 @@ for actual in $'a.\nb\nc' $'ab\nb' 'a.'; do
 done
 
 cd "$tree"
-pages=(README.md CONTRIBUTING.md docs/*.md docs/{start,guides,reference,internals}/*.md)
+pages=(README.md CHANGELOG.md CONTRIBUTING.md docs/*.md docs/{start,guides,reference,internals}/*.md)
 expect_none "all links lead to a file or a heading" "$(broken_links "${pages[@]}" docs/bugs/*/*.md)"
 expect_none "the index links to every page" "$(
     for page in docs/results.md docs/{start,guides,reference,internals}/*.md; do
