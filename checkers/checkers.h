@@ -120,7 +120,7 @@ struct exercise { /* a part of a test that needs evidence of its own, such as a 
 };
 
 /* What a failed liveness check waited for, where its name does not say so. Stored runs have these numbers. */
-enum awaited {
+enum awaited : uint8_t {
     AWAITED_UNSPECIFIED,
     AWAITED_REQUEST, /* of any kind */
     AWAITED_READ,
@@ -167,7 +167,7 @@ struct check_result { /* every check initialises this itself */
     struct measurement measured;
     struct percentile_limit *limits; /* owned */
     uint32_t limits_count;
-    uint8_t awaited;    /* enum awaited */
+    enum awaited awaited;
     uint64_t served_ns; /* with AWAITED_PROBE: when the workload last had such a request served, or 0 */
     char part[64];      /* the group or service that failed a liveness check, if there are several; or "" */
     /* If the period is a window after a disturbance: when that began, and when it and its backlog had ended. */
@@ -321,8 +321,8 @@ void check_chosen(const struct checker *first, const struct history *h, const st
                   struct check_result *out);
 
 /* Finds a valid order for a history that the check accepts. Returns false and sets e if it finds none. */
-bool find_order(const struct checker *c, const struct history *h, const struct check_options *o, struct found_order *f,
-                struct error *e);
+[[nodiscard]] bool find_order(const struct checker *c, const struct history *h, const struct check_options *o,
+                              struct found_order *f, struct error *e);
 
 /* Access to the library's handles (harrow-check.h). harrow needs it to load histories from the run database, and to
  * wrap the results of checks that are not in the library. library_result takes over the memory that `r` owns. */

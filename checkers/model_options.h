@@ -29,8 +29,8 @@ void option_print_values(const struct model_option *option, struct buffer *out);
 const struct model_option *checker_option(const struct checker *c, size_t i); /* NULL past the last one */
 /* Checks the options that follow the first colon of `model`, and adds them to o, which then points into `model` and
  * into the strings of h. */
-int model_options_parse(const struct checker *c, const char *model, struct history *h, struct check_options *o,
-                        struct error *e);
+[[nodiscard]] int model_options_parse(const struct checker *c, const char *model, struct history *h,
+                                      struct check_options *o, struct error *e);
 /* Adds the options that a verdict depends on to its reason: "(with permits=3, depth=2)". */
 void result_name_options(const struct checker *c, const struct history *h, const struct check_options *o,
                          struct check_result *out);

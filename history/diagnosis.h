@@ -15,7 +15,7 @@ struct suspect {             /* a fault or a surge */
     uint64_t misses; /* those that met it, and no suspect that is listed before it */
 };
 
-enum trouble {
+enum trouble : uint8_t {
     TROUBLE_NONE,
     TROUBLE_OUTAGE,
     /* The following checks judge many requests together, so no single step or moment breaks their limit. */
@@ -26,16 +26,16 @@ enum trouble {
     TROUBLES
 };
 
-enum onset { ONSET_CALM, ONSET_AT_START, ONSET_DURING, ONSET_AT_END, ONSET_AFTER_END, ONSETS };
+enum onset : uint8_t { ONSET_CALM, ONSET_AT_START, ONSET_DURING, ONSET_AT_END, ONSET_AFTER_END, ONSETS };
 
 struct diagnosis {
-    uint8_t trouble; /* enum trouble */
+    enum trouble trouble;
     /* An outage lasts from the last success, or from 0 without one. Otherwise this is the period of most misses. */
     uint64_t from_ns, to_ns;
     uint64_t noticed_ns; /* the first sign of it, such as the next request; it began between from_ns and then */
     uint64_t overdue_ns; /* when an outage passed the limit before its longest part did; or 0 */
 
-    uint8_t onset; /* enum onset: when it began, relative to `nearest` */
+    enum onset onset; /* when it began, relative to `nearest` */
     struct suspect nearest;
     uint32_t others; /* the faults and surges that were also in effect then */
 

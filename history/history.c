@@ -559,3 +559,9 @@ uint32_t history_sample_applied(const struct history *h, const struct sample *s,
     }
     return nodes;
 }
+
+size_t fault_name_size(const char *name) {
+    const char *mark = strrchr(name, '#');
+    bool is_numbered = mark && mark > name && mark[-1] == ' ' && mark[1] && !mark[1 + strspn(mark + 1, "0123456789")];
+    return is_numbered ? (size_t)(mark - 1 - name) : strlen(name);
+}

@@ -12,7 +12,7 @@
 #include "base/cluster/error_kind.h"
 #include "base/cluster/operations.h"
 
-enum op_status { OP_PENDING, OP_OK, OP_FAIL, OP_INFO }; /* pending is checked like info */
+enum op_status : uint8_t { OP_PENDING, OP_OK, OP_FAIL, OP_INFO }; /* pending is checked like info */
 
 extern const char *const history_status_names[4]; /* by enum op_status */
 
@@ -66,8 +66,10 @@ struct fault_record {
     bool is_left_out;                    /* it was recorded, but not injected */
     uint32_t line;                       /* of the scenario that started or created it, or 0; in memory only */
 };
+/* Returns the size of a fault's name without the " #3" by which a timeline tells its faults apart. */
+size_t fault_name_size(const char *name);
 
-enum sample_kind {
+enum sample_kind : uint8_t {
     SAMPLE_ROLE,
     SAMPLE_NODE_DOWN,
     SAMPLE_NODE_UP,
@@ -97,12 +99,14 @@ extern const char *const history_sample_names[SAMPLE_KINDS], *const history_role
 #define LATE_WINDOW_NS (100 * NS_PER_MS) /* the time that one SAMPLE_LATE covers */
 struct sample {                          /* an observation, mostly about a node */
     uint64_t time_ns;
-    uint8_t kind, node, role;
+    enum sample_kind kind;
+    uint8_t node;
+    enum role role;
     uint64_t term;
     uint32_t text; /* intern id or NO_STRING */
 };
 
-enum try_outcome {
+enum try_outcome : uint8_t {
     TRY_ANSWERED, /* the node gave the operation's result */
     TRY_SESSION,  /* the node opened the session that the operation needs */
     TRY_REFUSED,  /* it had no effect: the node does not lead, is busy, or gave an error */
@@ -114,7 +118,8 @@ extern const char *const history_try_names[TRY_OUTCOMES];
 struct try_record { /* one request of an operation to one node */
     uint64_t start_ns, end_ns;
     uint32_t op;
-    uint8_t node, outcome;
+    uint8_t node;
+    enum try_outcome outcome;
 };
 enum latency_part { PART_NETWORK, PART_DISK, PART_QUEUE, PART_LEADER, PART_CPU, PART_CLIENT, LATENCY_PARTS };
 extern const char *const history_part_names[LATENCY_PARTS];
@@ -154,24 +159,24 @@ struct client_alias {  /* what a file calls a process to which the import gave a
 struct history {
     uint32_t count, capacity;
     uint32_t *process;
-    uint8_t *node;   /* the node that answered, or else the last one asked; NODE_NONE if that is unknown */
-    uint16_t *f;     /* enum op_function, or OP_CUSTOM + n (name: custom[n]) */
-    uint8_t *status; /* enum op_status */
-    uint32_t *key;   /* intern id, or NO_STRING */
+    uint8_t *node; /* the node that answered, or else the last one asked; NODE_NONE if that is unknown */
+    uint16_t *f;   /* enum op_function, or OP_CUSTOM + n (name: custom[n]) */
+    enum op_status *status;
+    uint32_t *key; /* intern id, or NO_STRING */
     struct value *argument, *result;
     uint64_t *intended_ns;             /* the scheduled start in an open loop; otherwise invoke_ns */
     uint64_t *invoke_ns, *complete_ns; /* complete_ns UINT64_MAX while pending; info: when the client gave up */
     uint32_t *error;                   /* intern id of an error text, or NO_STRING */
-    uint8_t *error_kind;               /* enum error_kind */
-    uint8_t *final_phase;              /* 1: issued after all faults were healed (final reads) */
-    uint8_t *extra;                    /* 1: a read that harrow added to test a node; it counts in no metric */
-    bool untimed;                      /* the file had no times, so these give only the order of events */
-    bool open_loop;                    /* the stored run had a rate; used only if `loops` is 0 */
-    uint32_t clients;                  /* of the run, for client_name; 0 in imports and runs of earlier releases */
-    struct value *overridden;          /* NULL, or of an import: the argument that the ok value replaced, or nil */
-    struct origin *origin;             /* NULL, or of an import from JSON, EDN or a log (origin.h) */
-    uint64_t file_unit_ns;             /* the unit that was guessed for times with fractions; otherwise 0 */
-    void *columns;                     /* one allocation for all columns */
+    enum error_kind *error_kind;
+    uint8_t *final_phase;     /* 1: issued after all faults were healed (final reads) */
+    uint8_t *extra;           /* 1: a read that harrow added to test a node; it counts in no metric */
+    bool untimed;             /* the file had no times, so these give only the order of events */
+    bool open_loop;           /* the stored run had a rate; used only if `loops` is 0 */
+    uint32_t clients;         /* of the run, for client_name; 0 in imports and runs of earlier releases */
+    struct value *overridden; /* NULL, or of an import: the argument that the ok value replaced, or nil */
+    struct origin *origin;    /* NULL, or of an import from JSON, EDN or a log (origin.h) */
+    uint64_t file_unit_ns;    /* the unit that was guessed for times with fractions; otherwise 0 */
+    void *columns;            /* one allocation for all columns */
 
     struct client_alias *aliases; /* of the processes from first_alias on */
     uint32_t first_alias, aliases_count;
@@ -279,7 +284,8 @@ uint32_t history_list_common(const struct history *h, struct value a, struct val
 bool history_value_equal(const struct history *h, struct value a, struct value b);     /* deep */
 int history_value_order(const struct history *h, struct value a, struct value b);      /* like strcmp */
 void history_value_print(const struct history *h, struct value v, struct buffer *out); /* as JSON */
-int history_value_parse(struct history *h, struct bytes json, struct value *out, struct error *e); /* from JSON */
+[[nodiscard]] int history_value_parse(struct history *h, struct bytes json, struct value *out,
+                                      struct error *e); /* from JSON */
 const char *history_function_name(const struct history *h, uint16_t f);
 /* Returns what is wrong with the argument, such as "needs a value that is a whole number", or NULL if it is valid. */
 const char *history_argument_wrong(uint16_t f, struct value argument);

@@ -26,7 +26,7 @@
 #define ALL_PROGRAMS UINT32_MAX           /* as a mask */
 #define LINK_ENDS_MAX (ENDPOINTS_MAX + 2) /* a host of real processes also has an observer and a kubelet */
 
-enum fault_kind {
+enum fault_kind : uint8_t {
 #define FAULT_KIND(constant, ...) FAULT_##constant,
 #include "nemesis/faults.def"
     FAULT_KINDS,
@@ -233,7 +233,7 @@ struct fault_scope {               /* the nodes and links that a fault affects *
      * never has this flag, so a count of the records that are not slight includes the fault. */
     bool continues;
     enum fault_severity severity;
-    uint8_t kind; /* enum fault_kind */
+    enum fault_kind kind;
     bool filters; /* it applies only to some of the packets on its links, or to some files */
 };
 struct fault_scope fault_scope_of(const struct fault_spec *spec);

@@ -64,7 +64,8 @@ json_t *latency_notes(struct run_requests *r, const struct measured *m); /* an a
 #define GNUPLOT_PLOTS_MAX 8u
 /* Runs one gnuplot in the folder for all the scripts NAME.gp, and kills it after the timeout. Each script must draw
  * NAME.svg, which must not exist yet. */
-int gnuplot_run(const char *folder, const char *const *names, size_t count, uint64_t timeout_ms, struct error *e);
+[[nodiscard]] int gnuplot_run(const char *folder, const char *const *names, size_t count, uint64_t timeout_ms,
+                              struct error *e);
 
 /* diagnosis.c */
 bool has_diagnosis(const struct check_result *c);

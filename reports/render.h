@@ -21,4 +21,5 @@ extern bool render_has_failed; /* one of these two has printed an error of its m
 
 /* Replaces the file with the function's text. The function may return a warning as its second result; `warning` may be
  * NULL. Returns -1 if there is no new file; an existing one is then left intact. */
-int render_file(const char *function, const json_t *data, const char *path, struct error *warning, struct error *e);
+[[nodiscard]] int render_file(const char *function, const json_t *data, const char *path, struct error *warning,
+                              struct error *e);

@@ -28,7 +28,8 @@ struct report_input {
 /* Writes FOLDER/report.html and returns its path in `path`. Also writes the plots of latency, throughput, lag and
  * quantiles as .gp, .dat and .svg; `gnuplot latency.gp` in FOLDER redraws one. If plots are missing, it sets `warning`
  * and still returns 0. Returns -1 if the page cannot be written; an existing page is then left intact. */
-int report_html(const struct report_input *in, char *path, size_t path_size, struct error *warning, struct error *e);
+[[nodiscard]] int report_html(const struct report_input *in, char *path, size_t path_size, struct error *warning,
+                              struct error *e);
 
 /* Describes when and how a run went wrong. If the run's folder has this file, the report shows it. */
 #define EXPLANATION_FILE "explanation.json"
@@ -58,12 +59,13 @@ void story_free(struct failure_story *s);
 
 /* Writes a page for one checked history called `name`, with a picture of the counterexample if it is invalid. Returns
  * 0, or -1 with e set; an existing file is then left intact. */
-int report_counterexample(const char *path, const char *name, const struct history *h, const struct check_result *r,
-                          struct error *e);
+[[nodiscard]] int report_counterexample(const char *path, const char *name, const struct history *h,
+                                        const struct check_result *r, struct error *e);
 
 /* Writes latency.html, latency.csv, plots and HdrHistogram logs into the folder of the first input. latency.lua says
  * what the caller puts into `report`; this adds the figures to each of its "runs". */
-int report_latency(const struct report_input *runs, json_t *report, struct error *warning, struct error *e);
+[[nodiscard]] int report_latency(const struct report_input *runs, json_t *report, struct error *warning,
+                                 struct error *e);
 /* Returns the main metrics of a latency report of one run; `harrow help report-json` describes the keys. */
 json_t *latency_summary(const struct report_input *in);
 struct threshold latency_threshold(const struct report_input *in); /* the run's own */
@@ -78,9 +80,10 @@ enum case_result { CASE_PASSED, CASE_FAILED, CASE_ERROR, CASE_SKIPPED, CASE_RESU
  * member "notable" is true. */
 json_t *test_case_json(const char *file, const char *name, double seconds, enum case_result result, const char *detail);
 /* `notes` is the key of that name in the result of a hunt or a suite, or NULL. */
-int report_junit(const char *path, const json_t *cases, const json_t *notes, struct error *e);
+[[nodiscard]] int report_junit(const char *path, const json_t *cases, const json_t *notes, struct error *e);
 /* Appends to the file. `margins` is the table of a suite's limits, or NULL. */
-int report_summary(const char *path, const json_t *cases, const json_t *notes, const char *margins, struct error *e);
+[[nodiscard]] int report_summary(const char *path, const json_t *cases, const json_t *notes, const char *margins,
+                                 struct error *e);
 void report_annotations(FILE *out, const json_t *cases, const json_t *notes);
 const char *note_line(const json_t *note); /* its text, with the number of its runs */
 
@@ -115,4 +118,4 @@ const char *csv_field(const char *text);
 void texts_free(void);
 
 /* Writes a temporary file and renames it, so that a reader sees either the old or the whole new file. */
-int file_replace(const char *path, const struct buffer *content, struct error *e);
+[[nodiscard]] int file_replace(const char *path, const struct buffer *content, struct error *e);

@@ -109,24 +109,24 @@ static int describe_fields(struct target *t, struct error *e) {
     t->folder = t->has_own_folder ? facts.folder : NULL;
     t->why_fixed = "its target file has no functions to list, add and remove members";
     t->third_party = t->has_data_folder = true;
-    t->runs_as_nobody = third_party_has(t->file, "user");
-    t->has_prepare = third_party_has(t->file, "prepare");
-    t->has_client_program = third_party_has(t->file, "client");
-    t->may_exit_joining = third_party_has(t->file, "may_exit_joining");
-    t->transfers = third_party_has(t->file, "transfer");
-    t->restores = third_party_has(t->file, "restore");
-    t->changes_members = third_party_has(t->file, "list_members");
-    t->takes_timeouts = third_party_has(t->file, "takes_timeouts");
-    t->several_leaders = third_party_has(t->file, "leaders");
-    t->checksums = third_party_has(t->file, "checksums");
-    t->uses_names = third_party_has(t->file, "uses_names");
+    t->runs_as_nobody = third_party_has(t->file, TARGET_USER);
+    t->has_prepare = third_party_has(t->file, TARGET_PREPARE);
+    t->has_client_program = third_party_has(t->file, TARGET_CLIENT);
+    t->may_exit_joining = third_party_has(t->file, TARGET_MAY_EXIT_JOINING);
+    t->transfers = third_party_has(t->file, TARGET_TRANSFER);
+    t->restores = third_party_has(t->file, TARGET_RESTORE);
+    t->changes_members = third_party_has(t->file, TARGET_LIST_MEMBERS);
+    t->takes_timeouts = third_party_has(t->file, TARGET_TAKES_TIMEOUTS);
+    t->several_leaders = third_party_has(t->file, TARGET_LEADERS);
+    t->checksums = third_party_has(t->file, TARGET_CHECKSUMS);
+    t->uses_names = third_party_has(t->file, TARGET_USES_NAMES);
     t->movable = t->uses_names ? UINT32_MAX : 0;
-    t->assertions = t->image || !third_party_has(t->file, "sdk_in_command") || !t->program ||
+    t->assertions = t->image || !third_party_has(t->file, TARGET_SDK_IN_COMMAND) || !t->program ||
                     program_may_contain(t->program, "ANTITHESIS_");
-    t->has_digest = third_party_has(t->file, "digest");
-    t->may_exit = third_party_has(t->file, "may_exit");
-    t->stays_down = third_party_has(t->file, "stays_down");
-    t->waits_for_restart = third_party_has(t->file, "waits_for_restart");
+    t->has_digest = third_party_has(t->file, TARGET_DIGEST);
+    t->may_exit = third_party_has(t->file, TARGET_MAY_EXIT);
+    t->stays_down = third_party_has(t->file, TARGET_STAYS_DOWN);
+    t->waits_for_restart = third_party_has(t->file, TARGET_WAITS_FOR_RESTART);
     t->failover_ns = facts.failover_ns;
     t->recovery_ns = facts.recovery_ns;
     t->repaired_files = facts.repaired_files;
@@ -458,11 +458,23 @@ const struct target *target_get(const char *spec, struct error *e) {
     return load(spec, copy, e);
 }
 
+const struct target *target_named(const char *spec) {
+    static const struct target *stand_ins;
+    for (const struct target *t = stand_ins; t; t = t->next)
+        if (strcmp(t->spec, spec) == 0) return t;
+    struct target *t = xmalloc(sizeof *t);
+    *t = (struct target){
+        .spec = xstrdup(spec), .name = "", .title = "", .settings = "", .is_stand_in = true, .next = stand_ins};
+    return stand_ins = t;
+}
+
+const struct target *target_load(const struct target *t, struct error *e) {
+    return t->is_stand_in ? target_get(t->spec, e) : t;
+}
+
 const struct target *target_of(const char *spec) {
-    static const struct target nothing = {.spec = "", .name = "", .title = "", .settings = ""};
-    struct error ignored;
-    const struct target *t = target_get(spec, &ignored);
-    return t ? t : &nothing;
+    const struct target *t = target_get(spec, &(struct error){""});
+    return t ? t : target_named(spec);
 }
 
 /*| @term process [scenarios/set-keys]
@@ -502,15 +514,15 @@ bool target_specs_equal(const char *a, const char *b) {
     return has_settings_of(a + size, b + size) && has_settings_of(b + size, a + size);
 }
 
-const char *target_for_mutant(const char *spec, const char *mutant) {
+const struct target *target_for_mutant(const struct target *given, const char *mutant) {
     const struct mutant *m = mutant ? mutant_find(mutant) : NULL;
-    const struct protocol *p = protocol_find(spec);
-    if (!m || !m->settings || !p || !(mutant_is_of(m, p->name) || mutant_is_of(m, "store"))) return spec;
-    char *longer = xformat("%s:%s", spec, m->settings);
-    const struct target *t = target_of(longer), *given = target_of(spec);
+    const struct protocol *p = given->protocol;
+    if (!m || !m->settings || !p || !(mutant_is_of(m, p->name) || mutant_is_of(m, "store"))) return given;
+    char *longer = xformat("%s:%s", given->spec, m->settings);
+    const struct target *t = target_of(longer);
     free(longer);
-    bool differs = strcmp(t->variant, given->variant) != 0 || t->runs_in_process != given->runs_in_process;
-    return t->protocol && differs ? t->spec : spec;
+    bool differs = t->protocol && (strcmp(t->variant, given->variant) || t->runs_in_process != given->runs_in_process);
+    return differs ? t : given;
 }
 
 int target_use_file(const char *spec, const char *path, struct error *e) {
@@ -650,8 +662,8 @@ bool target_has_operation(const struct target *t, const char *name) {
 
 bool target_names_leader(const struct target *t) {
     if (t->driver == DRIVER_NODE_PROGRAM) return false;
-    return !t->file || third_party_has(t->file, "leader") || third_party_has(t->file, "leaders") ||
-           third_party_has(t->file, "status");
+    return !t->file || third_party_has(t->file, TARGET_LEADER) || third_party_has(t->file, TARGET_LEADERS) ||
+           third_party_has(t->file, TARGET_STATUS);
 }
 
 static bool is_ordered_feature(const char *feature) {
@@ -669,7 +681,7 @@ bool target_supports(const struct target *t, const char *feature) {
     if (t->driver == DRIVER_NODE_PROGRAM)
         return program_has_operation(feature) || third_party_is_assumed(feature) || strcmp(feature, "disorder") == 0;
     if (strcmp(feature, "demote") == 0 && !target_has_operation(t, feature))
-        return t->changes_members && (!t->file || third_party_has(t->file, "demote_member"));
+        return t->changes_members && (!t->file || third_party_has(t->file, TARGET_DEMOTE_MEMBER));
     if (t->file) return third_party_supports(t->file, feature);
     if (strcmp(feature, "tests") == 0) return false;
     if (strcmp(feature, "slow_minority") == 0) return !t->protocol || !t->protocol->waits_for_all;

@@ -93,7 +93,8 @@ struct target {
     bool idle_links_ok;    /* the setting idle_links=ok: faults of links count, even if the nodes use only services */
     char leader_sends[64]; /* the type of message by which harrow knows the leader */
 
-    struct target *next;
+    bool is_stand_in; /* see target_named */
+    const struct target *next;
 };
 
 /* Returns the description of the node's service, or `t` if that has no services. */
@@ -114,13 +115,17 @@ static inline uint32_t target_byzantine_max(const struct target *t, uint32_t siz
 /* Loads the target at the first call, and keeps it until the process ends. NULL with e set: there is no such target, or
  * its file or a setting is wrong. */
 const struct target *target_get(const char *spec, struct error *e);
-/* The same, but a target that cannot be loaded is returned without any feature. For use before an error of
- * target_get is reported. */
+/* Returns a stand-in that has only its `spec`, and no feature. It reads no file, and lasts until the process ends. */
+const struct target *target_named(const char *spec);
+/* Loads a stand-in as target_get does. Returns any other target as it is. */
+const struct target *target_load(const struct target *t, struct error *e);
+/* Returns the loaded target, or else a stand-in. For use before the error of target_load is reported. */
 const struct target *target_of(const char *spec);
-/* Returns `spec` with the settings that a planted bug needs. The text lasts until the process ends, or is `spec`. */
-const char *target_for_mutant(const char *spec, const char *mutant);
+const struct target *target_for_mutant(const struct target *t,
+                                       const char *mutant); /* adds the settings that it needs */
 bool target_exists(const char *spec); /* it names a bundled or shipped target, or a file that may be one */
-int target_refuse_name(const char *name, struct error *e); /* for one that does not exist; suggests a similar name */
+[[nodiscard]] int target_refuse_name(const char *name,
+                                     struct error *e); /* for one that does not exist; suggests a similar name */
 /* Returns whether the target declares this setting. A node program declares none. */
 bool target_has_setting(const struct target *t, const char *name);
 /* Returns whether the target's spec gives a value to this setting. */
@@ -129,7 +134,7 @@ bool target_spec_sets(const struct target *t, const char *name);
 bool target_specs_equal(const char *a, const char *b);
 /* From now on, the file of this target, with any settings, is the one at `path`, if that can be loaded. Fails
  * only if it refers to secrets, and cannot be loaded with those that the target has now. */
-int target_use_file(const char *spec, const char *path, struct error *e);
+[[nodiscard]] int target_use_file(const char *spec, const char *path, struct error *e);
 /* Returns the spec by which another command finds the target: it names the copy if the file itself is gone. */
 const char *target_reachable_spec(const char *spec);
 
@@ -158,14 +163,15 @@ const char *target_missing(const struct target *t); /* NULL if it is installed h
 /* Returns the program that its nodes run on this machine, as program_describe does, or their image with its digest as
  * the version. It is a new reference, or NULL if the target names neither. */
 json_t *target_program(const struct target *t);
-int target_image(const struct target *t, const struct container_image **out, struct error *e); /* *out may be NULL */
-int targets_load_images(struct error *e); /* of all targets that are loaded */
+[[nodiscard]] int target_image(const struct target *t, const struct container_image **out,
+                               struct error *e);        /* *out may be NULL */
+[[nodiscard]] int targets_load_images(struct error *e); /* of all targets that are loaded */
 /* Returns -1 unless a target file describes it. The error says what it is instead. */
-int target_need_file(const struct target *t, struct error *e);
+[[nodiscard]] int target_need_file(const struct target *t, struct error *e);
 /* Stores the election timeout and the heartbeat that it runs with, or 0 for an unknown value of its own. `given` says
  * whether the scenario has set them. */
-int target_timeouts(const struct target *t, uint64_t election_timeout_ns, uint64_t heartbeat_ns, bool given,
-                    double seconds[2], struct error *e);
+[[nodiscard]] int target_timeouts(const struct target *t, uint64_t election_timeout_ns, uint64_t heartbeat_ns,
+                                  bool given, double seconds[2], struct error *e);
 
 /* Calls `visit` with each setting that a hunt may draw and that the spec does not fix. `values` lacks the default. */
 typedef void target_setting_visitor(void *ctx, const char *name, const char *const *values, size_t count);

@@ -17,14 +17,20 @@ static inline uint32_t first_nodes(uint32_t count) { /* returns their mask */
 }
 
 /* Recordings, status messages and traces contain these numbers. */
-enum role { ROLE_FOLLOWER, ROLE_CANDIDATE, ROLE_LEADER, ROLE_PEER /* of a protocol without a leader */, ROLES };
+enum role : uint8_t {
+    ROLE_FOLLOWER,
+    ROLE_CANDIDATE,
+    ROLE_LEADER,
+    ROLE_PEER /* of a protocol without a leader */,
+    ROLES
+};
 enum read_mode { READ_LOG, READ_INDEX, READ_LEASE, READ_LOCAL, READ_MODES };
 extern const char *const read_mode_names[READ_MODES];
 
-struct world_kind { /* a value of --world */
-    const char *name;
-    bool real_time; /* a run cannot be repeated, and its nodes are processes that need a folder */
-};
-extern const struct world_kind world_kinds[];               /* the default is first; the last has no name */
-const struct world_kind *world_kind_find(const char *name); /* NULL if unknown */
-bool world_is_real_time(const char *name);                  /* false for NULL, which stands for the default */
+enum world_kind : uint8_t { WORLD_SIM, WORLD_LOCAL, WORLD_KINDS }; /* the values of --world; the default is first */
+extern const char *const world_names[WORLD_KINDS];
+enum world_kind world_named(const char *name); /* WORLD_KINDS if there is none; NULL stands for the default */
+/* A run cannot be repeated, and its nodes are processes that need a folder. */
+static inline bool world_is_real_time(enum world_kind world) {
+    return world == WORLD_LOCAL;
+}

@@ -2,8 +2,10 @@
  * code that raises it, or from history_error_kind if a user wrote its text. Everything else decides by the kind. */
 #pragma once
 
+#include <stdint.h>
+
 /* Runs store these numbers, so add new kinds at the end. */
-enum error_kind {
+enum error_kind : uint8_t {
     ERROR_OTHER,        /* also if there is no error */
     ERROR_MISMATCH,     /* the system answered that a comparison did not match */
     ERROR_WRONG_STEP,   /* the target can never execute a step of the transaction */

@@ -35,7 +35,9 @@ struct node_state { /* one report, or a series of equal ones */
     uint32_t given;                    /* mask of enum state_field; the other fields are 0 */
     uint32_t life;                     /* changes whenever one of the node's programs starts */
     uint32_t peers_first, peers_count; /* a part of the list of struct peer_progress */
-    uint8_t node, role, vote, durable_vote;
+    uint8_t node;
+    enum role role;
+    uint8_t vote, durable_vote;
     uint8_t voters;   /* how many the cluster had, as far as harrow knew */
     bool is_logged;   /* it is a log line, so all its fields are of one instant; else an answer of status() */
     bool is_repeated; /* the next answer was the same */

@@ -10,7 +10,7 @@ enum op_function {
     OP_CUSTOM, /* a history numbers other names from here up */
 };
 
-enum argument_kind {
+enum argument_kind : uint8_t {
     ARGUMENT_NONE,
     ARGUMENT_VALUE,
     ARGUMENT_PAIR, /* the expected value and the new one */
@@ -21,7 +21,7 @@ enum argument_kind {
 /* What an operation does to the value of its key, as properties that can be combined; EFFECT_SET excludes the others.
  * The checkers' pruning rules rely on them, so a row may claim only what holds for every argument and value. A test
  * compares each row with a brute-force search. */
-enum operation_effect {
+enum operation_effect : uint8_t {
     EFFECT_NONE = 0,               /* does not change the value */
     EFFECT_SET = 1,                /* the value after it depends on the argument alone */
     EFFECT_ON_NUMBER = 2,          /* turns a number or an absent value into a number; fails on others */
@@ -38,9 +38,9 @@ struct operation {
     const char *alias;   /* Jepsen's name for it inside transactions, or NULL */
     const char *command; /* its command in `harrow kv`; NULL if the store lacks it */
     uint8_t code;        /* its code on the wire and in the store's logs, or CODE_NONE */
-    uint8_t argument;    /* enum argument_kind */
-    uint8_t effect;      /* of enum operation_effect */
-    uint8_t recorded;    /* enum op_function: the name under which histories record it, as checks expect */
+    enum argument_kind argument;
+    enum operation_effect effect;
+    uint8_t recorded; /* enum op_function: the name under which histories record it, as checks expect */
 };
 extern const struct operation known_operations[OP_CUSTOM];
 

@@ -12,7 +12,7 @@
 #define GROUP_NAME_BYTES 32
 
 /* These numbers are stored with a run. */
-enum leader_count { LEADERS_UNSTATED, LEADERS_NONE, LEADERS_ONE, LEADERS_ANY };
+enum leader_count : uint8_t { LEADERS_UNSTATED, LEADERS_NONE, LEADERS_ONE, LEADERS_ANY };
 
 struct duty { /* who must serve a class of requests */
     bool is_declared;
@@ -27,7 +27,7 @@ struct shape_group {
     uint32_t voters;   /* 0: all of its nodes, or with membership changes the current voters */
     uint32_t quorum;   /* 0: a majority of the voters */
     uint32_t required; /* every quorum includes these, such as a primary that nothing replaces */
-    uint8_t leaders;   /* enum leader_count */
+    enum leader_count leaders;
     struct duty duties[DUTIES];
 };
 

@@ -9,11 +9,11 @@
 
 /* Skips a byte order mark and, as the program `lua` does, a first line that starts with #. Its newline stays, so line
  * numbers do not change. Returns -1 and sets e ("is in UTF-16; ...") if the text is not UTF-8. */
-int lua_source(struct bytes *text, struct error *e);
+[[nodiscard]] int lua_source(struct bytes *text, struct error *e);
 
 /* Appends to `text`, the content of the file at `path`, each file that it requires and does not contain yet. A file
  * that does not exist is left for lua_bundle_require to report, since its name may stand in a comment. */
-int lua_bundle(const char *path, struct buffer *text, struct error *e);
+[[nodiscard]] int lua_bundle(const char *path, struct buffer *text, struct error *e);
 /* The same for the embedded files in the subfolders of `folder`, which ends with a slash. */
 void lua_bundle_embedded(const char *folder, struct buffer *text);
 /* Appends the path of each file that lua_bundle has added to `text`, with a newline before and after it. */

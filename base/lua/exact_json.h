@@ -27,9 +27,9 @@ enum json_rules {
 };
 /* Pushes the value as compact JSON with sorted keys, in a userdata that `out` points to. Returns -1, sets e and pushes
  * nothing on failure. */
-int exact_json_write(lua_State *L, int at, enum json_rules rules, struct bytes *out, struct error *e);
+[[nodiscard]] int exact_json_write(lua_State *L, int at, enum json_rules rules, struct bytes *out, struct error *e);
 
 enum json_fractions { JSON_FRACTIONS_EXACT, JSON_FRACTIONS_ROUNDED }; /* for numbers with a point or an exponent */
 /* Pushes the value of the text. Returns -1, sets e and pushes nothing on failure. */
-int exact_json_read(lua_State *L, struct bytes text, enum json_fractions fractions, struct error *e);
+[[nodiscard]] int exact_json_read(lua_State *L, struct bytes text, enum json_fractions fractions, struct error *e);
 void exact_json_push(lua_State *L, struct bytes text); /* the same with exact fractions, but raises a Lua error */

@@ -21,5 +21,5 @@ struct lua_value_limits {
 
 /* Reads one level of the value at the absolute stack index `at`, which lies inside `depth` lists. Returns -1 and sets e
  * if it cannot be a value. A list that ends in nil has its length in the field n, as in table.pack. */
-int lua_value_read(lua_State *L, int at, uint32_t depth, struct lua_value_limits limits, struct lua_value *out,
-                   struct error *e);
+[[nodiscard]] int lua_value_read(lua_State *L, int at, uint32_t depth, struct lua_value_limits limits,
+                                 struct lua_value *out, struct error *e);

@@ -4,16 +4,16 @@
 #include "checkers/coordination/coordination.h"
 #include "checkers/key_check.h"
 
-enum lock_role { LOCK_ACQUIRE = 1, LOCK_RELEASE, LOCK_USE };
+enum lock_role : uint8_t { LOCK_ACQUIRE = 1, LOCK_RELEASE, LOCK_USE };
 
 #define NO_TOKEN INT64_MIN
 #define DEPTH_UNLIMITED UINT32_MAX
 
 struct lock {
     const struct history *h;
-    struct timeline t; /* of the operations that did not fail */
-    uint8_t *roles;    /* by index: enum lock_role */
-    int64_t *tokens;   /* by index */
+    struct timeline t;     /* of the operations that did not fail */
+    enum lock_role *roles; /* by index */
+    int64_t *tokens;       /* by index */
 };
 static inline bool lock_acquires(const struct lock *l, uint32_t i) {
     return l->roles[i] == LOCK_ACQUIRE;

@@ -37,9 +37,9 @@ struct call {
     uint32_t value;    /* value id: the argument of the effect */
     uint32_t invoked;  /* positions in the partition's order of events */
     uint32_t returned; /* NONE when optional */
-    uint8_t effect;    /* of enum operation_effect */
-    uint8_t f;         /* the function; used only for effects other than NONE and SET */
-    bool optional;     /* info or pending: may take effect at any time after its invocation, or never */
+    enum operation_effect effect;
+    uint8_t f;     /* the function; used only for effects other than NONE and SET */
+    bool optional; /* info or pending: may take effect at any time after its invocation, or never */
 };
 
 /* A built-in model. model_encode translates an operation into the guard, value and effect of a call. */

@@ -53,10 +53,10 @@ struct tables {
     uint32_t unfit_op;
     bool repeats; /* it is unfit because a value is written twice */
 
-    uint32_t count;    /* transactions; each has the number of its operation */
-    uint8_t *status;   /* enum op_status, never pending */
-    uint8_t *happened; /* it was ok, or it was info and one of its writes was read */
-    uint32_t *first;   /* micro-operations of t: first[t] .. first[t + 1] */
+    uint32_t count;         /* transactions; each has the number of its operation */
+    enum op_status *status; /* never pending */
+    uint8_t *happened;      /* it was ok, or it was info and one of its writes was read */
+    uint32_t *first;        /* micro-operations of t: first[t] .. first[t + 1] */
     struct micro *micros;
     uint32_t *after;           /* the first transaction that was invoked after t had ended; count: none */
     uint32_t *next_in_process; /* NONE */

@@ -62,7 +62,7 @@ extern const struct option_row node_options[], maelstrom_options[]; /* these two
 const struct command *command_find(const char *name);
 int cli_main(int argc, char **argv); /* runs a command line, and returns the exit status */
 
-int options_parse(struct cli *c, int argc, char **argv, bool *help_asked, struct error *e);
+[[nodiscard]] int options_parse(struct cli *c, int argc, char **argv, bool *help_asked, struct error *e);
 const struct option_row *options_of(const struct command *k);
 int option_find(const struct command *k, const char *word); /* of -n or --name=value; -1 if k has no such option */
 int parse_seconds(const char *text, uint64_t *ns);
@@ -100,10 +100,10 @@ int cli_print(const struct cli *c, const char *printer, json_t *result); /* as t
 
 const char *cli_rundb_path(const struct cli *c);
 struct rundb *cli_open_rundb(const struct cli *c, bool read_only, struct error *e);
-int cli_check_rundb(const struct cli *c, struct error *e); /* checks that it can be written */
-const char *cli_existing_output(const struct cli *c);      /* returns --out, or its nearest ancestor that exists */
-bool cli_disk_is_full(const struct cli *c);                /* that of --out */
-int cli_check_write_option(const struct cli *c, const struct run_options *o, struct error *e);
+[[nodiscard]] int cli_check_rundb(const struct cli *c, struct error *e); /* checks that it can be written */
+const char *cli_existing_output(const struct cli *c); /* returns --out, or its nearest ancestor that exists */
+bool cli_disk_is_full(const struct cli *c);           /* that of --out */
+[[nodiscard]] int cli_check_write_option(const struct cli *c, const struct run_options *o, struct error *e);
 void cli_warn_if_rundb_large(const struct cli *c);
 /* Returns a row for each shipped target and scenario, and for each of their settings and parameters. */
 json_t *cli_shipped_keys(void);
@@ -121,23 +121,23 @@ void print_followed_cause(const struct cli *c, const struct check_result *checks
                           const char *run);
 /* Saves a regression test for --write, and prints what it has measured. Sets *out to its JSON, and *seed to one that
  * fails. The deadline is 0 for none. */
-int cli_write_test(const struct cli *c, const struct shrunk *s, uint64_t deadline_wall_ns, json_t **out, uint64_t *seed,
-                   struct error *e);
+[[nodiscard]] int cli_write_test(const struct cli *c, const struct shrunk *s, uint64_t deadline_wall_ns, json_t **out,
+                                 uint64_t *seed, struct error *e);
 /* Shrinks a failure; prints and saves the result. `folder` is the run's, or NULL. Sets *out even if saving fails.
  * The deadline is 0 for none. */
-int cli_shrink(const struct cli *c, const struct run_options *o, const char *folder, uint64_t deadline_wall_ns,
-               json_t **out, struct error *e);
+[[nodiscard]] int cli_shrink(const struct cli *c, const struct run_options *o, const char *folder,
+                             uint64_t deadline_wall_ns, json_t **out, struct error *e);
 
 struct run_request cli_request(const struct cli *c);
 struct run_batch cli_batch(const struct cli *c);
-int cli_source_load(struct source *s, const char *argument, struct error *e);
+[[nodiscard]] int cli_source_load(struct source *s, const char *argument, struct error *e);
 /* source_routed_options, for cli_request. `target` replaces --target, unless it is NULL. */
 struct run_options cli_source_options(struct source *s, const struct cli *c, const char *target);
 
 /* Appends the result of a hunt or a test to journal.jsonl, if there is a run database next to it, and frees `row`. That
  * has why and wall_seconds, and may have verdict, seeds, run, shrunk and figures. `o` is NULL if it could not run. */
 void cli_log_result(const struct cli *c, const char *file, const struct run_options *o, json_t *row);
-int cli_write_index(const struct cli *c, struct error *e);
+[[nodiscard]] int cli_write_index(const struct cli *c, struct error *e);
 
 struct found { /* the result of a hunt for a planted bug */
     bool caught;
@@ -146,11 +146,11 @@ struct found { /* the result of a hunt for a planted bug */
     double wall_seconds;
     char by[64]; /* the invariant or check that failed */
 };
-int cli_find_failure(const struct cli *c, const struct run_options *o, uint64_t for_ns, struct found *out,
-                     struct error *e);
+[[nodiscard]] int cli_find_failure(const struct cli *c, const struct run_options *o, uint64_t for_ns, struct found *out,
+                                   struct error *e);
 /* Returns true if an argument at index `first` or later names the mutant or its protocol, or if there is none. */
 bool cli_names_mutant(const struct cli *c, size_t first, const struct mutant *m);
-int cli_check_mutants(const struct cli *c, size_t first, struct error *e);
+[[nodiscard]] int cli_check_mutants(const struct cli *c, size_t first, struct error *e);
 
 /* Prints ", with a=1 b=2". `time_ns` is the value of --time, which overrides that of `time`, or 0. */
 void print_sets(FILE *out, const struct script_set *sets, size_t count, uint64_t time_ns);

@@ -287,6 +287,8 @@ int options_parse(struct cli *c, int argc, char **argv, bool *help_asked, struct
     bool common = options_of(k) == rows;
     size_t arguments_max = k->arguments_required + k->arguments_optional;
     if (common && c->given[OPTION_HOSTS] && !c->given[OPTION_WORLD]) c->given[OPTION_WORLD] = "local";
+    if (common && world_named(c->given[OPTION_WORLD]) == WORLD_KINDS)
+        return error_set(e, "there is no world \"%s\"; choose sim or local", c->given[OPTION_WORLD]);
     if (common && c->given[OPTION_SEED] && c->given[OPTION_SEEDS])
         fprintf(stderr, "harrow: --seeds is ignored, because --seed is given too\n");
     c->json = common && c->given[OPTION_JSON];
@@ -301,7 +303,7 @@ int options_parse(struct cli *c, int argc, char **argv, bool *help_asked, struct
 }
 
 bool cli_real_time(const struct cli *c) {
-    return world_is_real_time(c->given[OPTION_WORLD]) || c->given[OPTION_WORLDS];
+    return world_is_real_time(world_named(c->given[OPTION_WORLD])) || c->given[OPTION_WORLDS];
 }
 
 bool cli_needs_real_time(const char *targets, FILE *out) {
@@ -342,9 +344,9 @@ struct run_request cli_request(const struct cli *c) {
     struct run_request r = {.has_seed = c->given[OPTION_SEED], .sets_count = c->sets_count};
     memcpy(r.sets, c->sets, sizeof r.sets);
     r.options = (struct run_options){
-        .target = c->given[OPTION_TARGET],
+        .target = c->given[OPTION_TARGET] ? target_named(c->given[OPTION_TARGET]) : NULL,
         .mutant = c->given[OPTION_MUTANT],
-        .world = cli_text(c, OPTION_WORLD, world_kinds[0].name),
+        .world = world_named(c->given[OPTION_WORLD]),
         .hosts = {c->given[OPTION_HOSTS], c->given[OPTION_CONNECT], c->given[OPTION_LINKS]},
         .seed = c->number[OPTION_SEED],
         .time_ns = c->number[OPTION_TIME],
@@ -378,7 +380,7 @@ struct run_batch cli_batch(const struct cli *c) {
 
 struct run_options cli_source_options(struct source *s, const struct cli *c, const char *target) {
     struct run_request r = cli_request(c);
-    if (target) r.options.target = target;
+    if (target) r.options.target = target_named(target);
     return source_routed_options(s, &r);
 }
 
@@ -439,8 +441,11 @@ static int parse_pragma(struct source *s, struct error *e) {
     if (options_parse(&pinned, argc, argv, &help_asked, &inner) || help_asked)
         return error_set(e, "%s: in a \"" PRAGMA "\" line: %s", s->name, inner.text);
     s->pinned = cli_request(&pinned);
-    if (s->pinned.options.target)
-        s->pinned.options.target = s->pinned_target = locate_target(s->pinned.options.target, s->name);
+    if (s->pinned.options.target) {
+        char *spec = locate_target(s->pinned.options.target->spec, s->name);
+        s->pinned.options.target = target_named(spec);
+        free(spec);
+    }
     return 0;
 }
 

@@ -261,7 +261,7 @@ static void print_completions(char **words, size_t count) {
     } else if (strcmp(name, "consistency") == 0) {
         for (size_t i = 0; consistency_name(i); i++) offer_word(typed, "%s", consistency_name(i));
     } else if (word_is_among(name, "world worlds")) {
-        for (const struct world_kind *kind = world_kinds; kind->name; kind++) offer_word(typed, "%s", kind->name);
+        for (enum world_kind world = 0; world < WORLD_KINDS; world++) offer_word(typed, "%s", world_names[world]);
     } else if (option >= 0 && options_of(k)[option].value) {
         offer_literals(typed, options_of(k)[option].value);
     } else if (k->run == command_kv) {

@@ -69,8 +69,8 @@ static int make_output_folder(const char *path, struct error *e) {
 static void print_heading(const struct cli *c, const struct grid *s) {
     const struct compare *k = s->points;
     FILE *out = cli_out(c);
-    fprintf(out, "%s in the %s", k->source->name, k->sides[0].options.world);
-    if (k->worlds) fprintf(out, " and the %s", k->sides[1].options.world);
+    fprintf(out, "%s in the %s", k->source->name, world_names[k->sides[0].options.world]);
+    if (k->worlds) fprintf(out, " and the %s", world_names[k->sides[1].options.world]);
     fprintf(out, " world, seeds %lu..%lu", k->seeds.first, k->seeds.last);
     if (k->sweep) {
         double operations = s->choices.operations * compare_runs_count(k);

@@ -86,7 +86,7 @@ static void print_stored_run(const struct cli *c, const struct shrunk *s, const 
 /* Returns the command that runs the shrunk scenario. It omits options such as --set, which the file itself sets. */
 static char *replay_command_for(const char *path, const struct run_options *o, uint64_t seed) {
     return run_replay_command(&(struct run_options){.scenario_name = path,
-                                                    .target = target_reachable_spec(o->target),
+                                                    .target = target_named(target_reachable_spec(o->target->spec)),
                                                     .world = o->world,
                                                     .mutant = o->mutant,
                                                     .seed = seed,
@@ -168,7 +168,7 @@ int cli_shrink(const struct cli *c, const struct run_options *o, const char *fol
         how.deadline_wall_ns -= (deadline_wall_ns - now_ns) / 2;
     fflush(cli_out(c));
     int failed = shrink(o, &how, &s, e);
-    if (s.passes_now && !target_of(o->target)->runs_in_process) repeat_to_find_difference(cli_out(c), o, NULL);
+    if (s.passes_now && !o->target->runs_in_process) repeat_to_find_difference(cli_out(c), o, NULL);
     if (s.interrupted) fprintf(cli_out(c), "note     shrinking was interrupted while it repeated the failing run\n");
     if (failed) return s.interrupted ? 0 : -1;
 

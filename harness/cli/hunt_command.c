@@ -110,7 +110,7 @@ static void show_failure(const struct cli *c, const struct hunt *h, struct run_r
 
     if (f->differs)
         print_fitted(out, "\nwarning: two runs with seed %lu differ; %s\n", o.seed,
-                     target_of(o.target)->runs_in_process
+                     o.target->runs_in_process
                          ? "this is a bug in harrow, please report it"
                          : "this failure is not reproducible, so harrow does not look for a smaller run");
     fprintf(out, "\nseed %lu\n", o.seed);
@@ -164,8 +164,7 @@ static int finish_failure(const struct cli *c, const struct hunt *h, struct run_
  * time may do something that harrow does not control, and then its failures are not reproducible. With --for, a worker
  * has made the second run. */
 static bool repeat_first_seed(const struct cli *c, struct hunt *h) {
-    if (h->failures || target_of(h->options.target)->runs_in_process || cli_real_time(c) || !h->first_hash)
-        return false;
+    if (h->failures || h->options.target->runs_in_process || cli_real_time(c) || !h->first_hash) return false;
     struct run_result result = {0};
     bool differs = h->first_differs;
     if (has_time(c) && !interrupt_count)
@@ -262,7 +261,7 @@ static json_t *hunt_command_json(const struct cli *c, const struct hunt *h) {
     char *settings = run_settings(&h->options);
     buffer_printf(&out, c->arguments_count ? "harrow" : "harrow hunt");
     if (c->arguments_count) run_add_option(&out, "hunt", c->arguments[0]);
-    run_add_option(&out, "--target", h->options.target);
+    run_add_option(&out, "--target", h->options.target->spec);
     buffer_printf(&out, " --seeds %lu..%lu%s%s", b->seeds.first,
                   b->for_ns ? b->seeds.first + (b->totals.done ? b->totals.done - 1 : 0) : b->seeds.last, settings,
                   h->keep_going ? " --keep-going" : "");
@@ -342,7 +341,7 @@ static int finish_hunt(const struct cli *c, struct hunt *h) {
 /* Adds the parameter `workload`, which the default scenario needs for a node program. */
 static int choose_node_workload(const struct cli *c, struct source *source, struct hunt *h, struct error *e) {
     struct run_options *o = &h->options;
-    if (c->arguments_count || !target_of(o->target)->maelstrom_workloads) return 0;
+    if (c->arguments_count || !o->target->maelstrom_workloads) return 0;
     if (!sets_find(o->sets, o->sets_count, "workload")) {
         const char *found = prepare_process(o, e) ? NULL : hunt_find_workload(o, e);
         if (!found) return -1;
@@ -365,7 +364,7 @@ static bool draws_its_faults(const struct run_options *o) {
  * or 0. A node program gets power losses only on request. */
 static uint32_t unrequested_fault(const struct cli *c, const struct run_options *o) {
     const char *faults = sets_find(o->sets, o->sets_count, "faults");
-    if (target_of(o->target)->maelstrom_workloads) {
+    if (o->target->maelstrom_workloads) {
         bool draws_any = !faults || *faults == '-' || strstr(faults, "any");
         return !c->arguments_count && draws_any && !(faults && strstr(faults, "clock")) ? 1u << FAULT_CLOCK : 0;
     }
@@ -378,7 +377,7 @@ static uint32_t unrequested_fault(const struct cli *c, const struct run_options 
  * seed means the same scenario on other machines. */
 static int adapt_to_machine(const struct cli *c, struct source *source, struct hunt *h, struct error *e) {
     struct run_options *o = &h->options;
-    enum backend backend = backend_of(target_of(o->target), o->world, &o->hosts);
+    enum backend backend = backend_of(o->target, o->world, &o->hosts);
     if (backend == BACKEND_SIMULATOR || backend == BACKEND_HOSTS) return 0;
     const struct capability *row = capability_first(unrequested_fault(c, o));
     if (row && prepare_process(o, e)) return -1; /* the table must try it under the conditions of a run */
@@ -400,7 +399,7 @@ static int adapt_to_machine(const struct cli *c, struct source *source, struct h
 
 /* A generated scenario has this field itself. As a parameter, it is part of each command that repeats a run. */
 static void add_early_stop(const struct cli *c, struct source *source, struct run_options *o) {
-    if (!c->arguments_count || !target_of(o->target)->file || sets_find(o->sets, o->sets_count, "early_stop")) return;
+    if (!c->arguments_count || !o->target->file || sets_find(o->sets, o->sets_count, "early_stop")) return;
     struct script *s = run_load_script(o, &(struct error){""});
     if (s && !script_scenario(s)->settings[SETTING_EARLY_STOP])
         source->sets[o->sets_count++] = (struct script_set){"early_stop", "true"};
@@ -409,7 +408,7 @@ static void add_early_stop(const struct cli *c, struct source *source, struct ru
 
 /* The generated tests of overload and the focused runs have fixed settings; see choose_row in draw/overload.lua. */
 static bool leaves_out_overload(const struct cli *c, const struct run_options *o) {
-    if (c->arguments_count || !target_of(o->target)->runs_in_process || cli_real_time(c)) return false;
+    if (c->arguments_count || !o->target->runs_in_process || cli_real_time(c)) return false;
     size_t harmless = sets_find(o->sets, o->sets_count, "known_bugs") != NULL;
     return o->sets_count > harmless && !sets_find(o->sets, o->sets_count, "overload") &&
            !sets_find(o->sets, o->sets_count, "focus");
@@ -425,7 +424,7 @@ static int prepare_hunt(const struct cli *c, struct source *source, struct hunt 
     if (!c->quiet) {
         fprintf(cli_out(c), "first seed %lu\n", o->seed);
         print_header(cli_out(c), o);
-        json_t *program = o->hosts.names ? NULL : target_program(target_of(o->target));
+        json_t *program = o->hosts.names ? NULL : target_program(o->target);
         if (program) fprintf(cli_out(c), "program  %s\n", program_text(program).text);
         json_decref(program);
         fflush(cli_out(c));
@@ -485,10 +484,10 @@ int command_draw(struct cli *c) {
     struct run_request request = cli_request(c);
     struct run_options o = source_routed_options(&source, &request);
     if (!source.seed_known) o.seed = cli_random_seed();
-    bool drawn = target_get(o.target, &e) && draw_scenario(&o, &text, &e);
+    bool drawn = target_load(o.target, &e) && draw_scenario(&o, &text, &e);
     if (drawn) fputs((char *)text.data, stdout);
     if (run_steps_note(&o)) fprintf(stderr, "note     %s\n", run_steps_note(&o));
-    if (!drawn) scenario_check(&o, NULL, &e); /* its error also says what the target accepts */
+    if (!drawn) (void)scenario_check(&o, NULL, &e); /* its error also says what the target accepts */
     buffer_free(&text);
     scenario_source_free(&source);
     return drawn ? EXIT_VALID : cli_fail(EXIT_USAGE, c, &e);

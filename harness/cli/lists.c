@@ -200,7 +200,7 @@ int command_moments(struct cli *c) {
     struct source source; /* the values are those that a hunt accepts */
     if (cli_source_load(&source, "anything", &e)) return cli_fail(EXIT_INTERNAL, c, &e);
     struct run_options o = cli_source_options(&source, c, name);
-    const struct target *t = o.sets_count && scenario_check(&o, NULL, &e) ? NULL : target_get(o.target, &e);
+    const struct target *t = o.sets_count && scenario_check(&o, NULL, &e) ? NULL : target_load(o.target, &e);
     scenario_source_free(&source);
     if (!t) return cli_usage(c, "%s", e.text);
     json_t *array = json_array();

@@ -152,7 +152,7 @@ static void add_target(const struct cli *c, struct words *w) {
     if (c->number[FLAG_LATENCY]) buffer_printf(&spec, ":client_latency=0");
     if (c->given[FLAG_NEMESIS] && strstr(c->given[FLAG_NEMESIS], "partition")) buffer_printf(&spec, ":idle_links=ok");
     if (variables.size) buffer_printf(&spec, "%s", (const char *)variables.data);
-    if (!world_is_real_time(c->given[FLAG_WORLD]))
+    if (!world_is_real_time(world_named(c->given[FLAG_WORLD])))
         puts("note     the nodes inherit no environment variables; --env NAME passes one");
     for (size_t i = 1; i < c->arguments_count; i++) {
         buffer_printf(&spec, i == 1 ? ":args=" : " ");

@@ -119,7 +119,7 @@ static bool must_leave_out(const struct mutant *m) {
         fprintf(stderr, "harrow mutants: %s is left out: no known scenario shows it\n", m->id);
         return true;
     }
-    if (target_of(target_for_mutant(protocol_of_mutant(m->id)->name, m->id))->runs_in_process) return false;
+    if (target_for_mutant(target_of(protocol_of_mutant(m->id)->name), m->id)->runs_in_process) return false;
     const char *why = kernel_check_cpu(&e) || namespaces_enter(&e) ? e.text : filesystem_unavailable();
     if (why) fprintf(stderr, "harrow mutants: %s is left out: %s\n", m->id, why);
     return why != NULL;

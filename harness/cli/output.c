@@ -101,8 +101,8 @@ void print_header(FILE *out, const struct run_options *o) {
     size_t size;
     FILE *line = open_memstream(&text, &size);
     if (!line) return;
-    fprintf(line, "%s on %s%s%s in the %s world", name, o->target, *o->mutant ? " with mutant " : "", o->mutant,
-            o->world);
+    fprintf(line, "%s on %s%s%s in the %s world", name, o->target->spec, *o->mutant ? " with mutant " : "", o->mutant,
+            world_names[o->world]);
     print_sets(line, o->sets, o->sets_count, o->time_ns);
     fclose(line);
     print_indented(out, text, "");

@@ -31,13 +31,13 @@ static int refuse_real_time(struct cli *c, struct replay *r) {
                            "%s ran in the local world, where runs depend on real time and cannot be replayed; you can "
                            "do the following instead",
                            r->info.run);
-    bool recordable = target_of(o->target)->transparent;
+    bool recordable = target_of(o->target->spec)->transparent;
     o->output.record = recordable;
     char *again = run_replay_command(o), *simulated = NULL;
     fprintf(stderr, "run the scenario with the same faults again%s:\n  %s\n",
             recordable ? ", and record its nodes" : "", again);
     if (recordable) {
-        o->world = world_kinds[0].name;
+        o->world = WORLD_SIM;
         o->output.record = o->output.pcap = false;
         o->hosts = (struct hosts_options){0};
         simulated = run_replay_command(o);
@@ -62,7 +62,7 @@ static int repeat_simulated(struct cli *c, struct replay *r, repeat_function *re
     if (c->given[OPTION_CAUSE] && replay_choose_cause(r, c->given[OPTION_CAUSE], &e))
         return cli_fail(EXIT_USAGE, c, &e);
     r->has_other_target = c->given[OPTION_TARGET];
-    if (r->has_other_target) r->options.target = c->given[OPTION_TARGET];
+    if (r->has_other_target) r->options.target = target_of(c->given[OPTION_TARGET]);
     if (replay_restore_target(r, &e) || prepare_process(&r->options, &e)) return cli_fail(EXIT_USAGE, c, &e);
     catch_interrupts();
     return repeat(c, r);
@@ -186,7 +186,7 @@ static int run_and_print(const struct cli *c, struct replay *r, struct runner *r
     int status = replay_run(r, runner, g, instead, result, e);
     struct error why;
     bool written = r->traced.outcome == TRACE_WRITTEN;
-    if (copy && !written) result_close(copy, wanted, false, NULL);
+    if (copy && !written) (void)result_close(copy, wanted, false, NULL);
     if (copy && written && copy_trace(r->trace, copy, wanted, &why)) {
         cli_fail(EXIT_USAGE, c, &why);
         written = false;
@@ -211,7 +211,7 @@ static int replay_to_end(struct cli *c, struct replay *r) {
     struct runner *runner = runner_new();
     struct graph *g = wants_spans(c) ? graph_new(0, UINT64_MAX) : NULL;
     o->observers.interrupts = g ? &interrupt_at_once : &interrupt_count;
-    if (!target_of(o->target)->runs_in_process) o->output.disks_folder = r->folder;
+    if (!o->target->runs_in_process) o->output.disks_folder = r->folder;
     o->keep_disks = c->given[OPTION_KEEP_DISKS];
     if (g) o->keeps_tries = true;
     if (wants_pcap(c)) {
@@ -275,7 +275,7 @@ static int read_debug_options(const struct cli *c, struct debug_options *s, cons
     const option_mask own = OPTION_BIT(OPTION_UNTIL) | OPTION_BIT(OPTION_DEBUG) | OPTION_BIT(OPTION_DEBUGGER) |
                             OPTION_BIT(OPTION_CORE) | OPTION_BIT(OPTION_SHELL) | OPTION_BIT(OPTION_OUT) |
                             OPTION_BIT(OPTION_QUIET) | OPTION_BIT(OPTION_CAUSE) | OPTION_BIT(OPTION_TARGET);
-    bool is_bundled = target_of(o->target)->runs_in_process;
+    bool is_bundled = o->target->runs_in_process;
     if (!!given[OPTION_DEBUG] + !!given[OPTION_CORE] + !!given[OPTION_SHELL] != 1)
         return error_set(e, "say what to do at the stop with one of --debug NODE, --core NODE and --shell");
     for (uint32_t i = 0; i < OPTIONS_COUNT; i++)
@@ -288,7 +288,8 @@ static int read_debug_options(const struct cli *c, struct debug_options *s, cons
     script_free(script);
     if (parse_node(s, node ? node : "auto", nodes, e) || parse_until(given[OPTION_UNTIL], &s->until, e)) return -1;
     if (is_bundled && (given[OPTION_SHELL] || *s->process))
-        return error_set(e, "the nodes of %s have no processes and no directories; use --debug with a node", o->target);
+        return error_set(e, "the nodes of %s have no processes and no directories; use --debug with a node",
+                         o->target->spec);
     if (!is_bundled && s->until.kind == AT_LINE)
         return error_set(
             e, "line:N works only for bundled protocols without processes; name the time of that line instead");

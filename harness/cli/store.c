@@ -261,8 +261,8 @@ void cli_log_result(const struct cli *c, const char *file, const struct run_opti
     json_object_update_new(row, json_pack("{s:s, s:s, s:s, s:o}", "version", HARROW_VERSION, "kind", c->command->name,
                                           "started_at", started, "file", json_text(file)));
     if (o)
-        json_object_update_new(row, json_pack("{s:o, s:o, s:o}", "target", json_text(o->target), "world",
-                                              json_text(o->world), "settings", json_text(settings)));
+        json_object_update_new(row, json_pack("{s:o, s:o, s:o}", "target", json_text(o->target->spec), "world",
+                                              json_text(world_names[o->world]), "settings", json_text(settings)));
     else
         json_object_set_new(row, "state", json_string("failed")); /* the state of a run that ended with an error */
     FILE *journal = open_journal(c, "a");
@@ -324,7 +324,7 @@ static json_t *stored_figures(struct rundb *s, const struct run_info *info) {
     if (strcmp(info->verdict, "valid") != 0 || rundb_run_folder(s, info->run, folder, sizeof folder, NULL)) return NULL;
     char *path = xformat("%s/figures-%d.json", folder, FIGURES_MODEL);
     json_t *figures = json_load_file(path, 0, NULL);
-    if (!figures && (figures = measure_stored_run(s, info))) result_write_json(path, figures, NULL);
+    if (!figures && (figures = measure_stored_run(s, info))) (void)result_write_json(path, figures, NULL);
     free(path);
     return figures;
 }

@@ -331,7 +331,7 @@ static void on_tick(void *ctx) {
     }
     if (!junit || now_ns < k->next_junit_ns || (lstat(junit, &info) == 0 && !S_ISREG(info.st_mode))) return;
     json_t *notes, *cases = collect_cases(&k->suite, &notes);
-    report_junit(junit, cases, notes, NULL); /* only the final write reports errors */
+    (void)report_junit(junit, cases, notes, NULL); /* only the final write reports errors */
     json_decref(notes);
     json_decref(cases);
     k->next_junit_ns = now_ns + NS_PER_S / 2 + 50 * (monotonic_ns() - now_ns);

@@ -134,10 +134,11 @@ struct kernel_program {
     uint8_t container; /* in a pod the same number, and otherwise 0; see confinement_container */
 };
 /* Starts a main process of a host, under a number that is free. On failure, returns -1 and sets e and errno. */
-int kernel_start(struct kernel *k, uint8_t host, const struct kernel_program *p, struct error *e);
+[[nodiscard]] int kernel_start(struct kernel *k, uint8_t host, const struct kernel_program *p, struct error *e);
 /* Starts a program on one of the caller's hosts, or beside a node's main processes. When it exits, its status (an int,
  * as from waitpid) can be read from the descriptor *status. Returns its process id, or -1. */
-int kernel_start_tool(struct kernel *k, uint8_t host, const struct kernel_program *p, int *status, struct error *e);
+[[nodiscard]] int kernel_start_tool(struct kernel *k, uint8_t host, const struct kernel_program *p, int *status,
+                                    struct error *e);
 void kernel_kill_tool(struct kernel *k, int pid); /* kills the tool and its descendants */
 
 struct stopped_thread { /* a thread that the caller traces, and that is stopped */
@@ -157,9 +158,9 @@ void kernel_signal(struct kernel *k, uint8_t host, uint8_t number, int signal); 
 /* A host without power forgets its connections, and neither sends nor answers. Switch it off before you kill it. */
 void kernel_set_power(struct kernel *k, uint8_t host, bool on);
 /* Call it when the address table has moved a host that is down. The host forgets its connections. */
-int kernel_on_move(struct kernel *k, uint8_t host, struct error *e);
+[[nodiscard]] int kernel_on_move(struct kernel *k, uint8_t host, struct error *e);
 /* Gives a twin the address of its original. From then on, packets follow the routes in options.faults. */
-int kernel_share_address(struct kernel *k, uint8_t twin, uint8_t original, struct error *e);
+[[nodiscard]] int kernel_share_address(struct kernel *k, uint8_t twin, uint8_t original, struct error *e);
 void kernel_wake(struct kernel *k, uint8_t host); /* the caller has read or written a pipe of the host */
 void kernel_pause(struct kernel *k, uint8_t host, bool paused);
 void kernel_pause_programs(struct kernel *k, uint8_t host, uint32_t numbers); /* and resumes the others */
@@ -230,4 +231,4 @@ const struct kernel_syscall *kernel_syscall(uint32_t number); /* NULL if x86-64 
  * Call it inside harrow's namespaces. */
 const char *kernel_unavailable(void);
 /* The kernel compiles for any CPU, but runs only on x86-64. Elsewhere, returns -1 and sets e. */
-int kernel_check_cpu(struct error *e);
+[[nodiscard]] int kernel_check_cpu(struct error *e);

@@ -21,8 +21,8 @@ struct traced {
     uint64_t lines;
 };
 /* Like runner_run, but writes every event to `path`. If the file cannot be written, warns and still runs. */
-int run_traced(struct runner *r, const struct run_options *o, const char *path, struct traced *traced,
-               struct run_result *out, struct error *e);
+[[nodiscard]] int run_traced(struct runner *r, const struct run_options *o, const char *path, struct traced *traced,
+                             struct run_result *out, struct error *e);
 
 struct repeats {
     uint64_t runs; /* that were completed, including the first */
@@ -45,7 +45,7 @@ void print_replay_difference(FILE *out, const struct run_options *o, const char 
 /* Opens the database that has the run `name`: an id in the store, or the path of a run's folder. `info` may be NULL. */
 struct rundb *store_find_run(const char *store, const char *name, bool read_only, struct run_info *info,
                              struct error *e);
-int store_list_runs(const char *store, struct run_info **runs, size_t *count, struct error *e);
+[[nodiscard]] int store_list_runs(const char *store, struct run_info **runs, size_t *count, struct error *e);
 char *store_report_path(const char *store, const char *run); /* returns NULL without a report; the caller frees it */
 
 /* Returns the build of harrow that made a run, or NULL if version 0.1.0 made the run. The caller frees the string. */
@@ -64,24 +64,25 @@ struct replay {               /* a stored run, and the options that repeat it */
     size_t checks_count;
     struct cause *causes; /* of those checks; the run stands for the first one */
     size_t causes_count;
-    char *found_target;    /* the memory of options.target, if that is not in the working directory */
     bool has_other_target; /* the user has replaced options.target */
     char *trace;           /* the file that replay_run has written, according to `traced` */
     struct traced traced;
 };
-int replay_open(struct replay *r, const char *store, const char *name, struct error *e); /* always call replay_close */
+[[nodiscard]] int replay_open(struct replay *r, const char *store, const char *name,
+                              struct error *e); /* always call replay_close */
 void replay_close(struct replay *r);
 /* Sets options.cause to the cause with this number, or to the only one that contains this text. */
-int replay_choose_cause(struct replay *r, const char *choice, struct error *e);
+[[nodiscard]] int replay_choose_cause(struct replay *r, const char *choice, struct error *e);
 /* Uses the target file that was stored with the run. The program itself is not stored, and may have changed. Fails
  * if a secret is missing. */
-int replay_restore_target(struct replay *r, struct error *e);
-int replay_load_history(const struct replay *r, struct history *h, struct error *e); /* loads that of the stored run */
+[[nodiscard]] int replay_restore_target(struct replay *r, struct error *e);
+[[nodiscard]] int replay_load_history(const struct replay *r, struct history *h,
+                                      struct error *e); /* loads that of the stored run */
 /* Like runner_run, but writes a trace to the run's folder or `instead`, and records the run in `g`. Each may be
  * NULL. If the stored run was interrupted, the replay is interrupted at the same time. */
 struct graph;
-int replay_run(struct replay *r, struct runner *runner, struct graph *g, const char *instead, struct run_result *out,
-               struct error *e);
+[[nodiscard]] int replay_run(struct replay *r, struct runner *runner, struct graph *g, const char *instead,
+                             struct run_result *out, struct error *e);
 /* Prints how a finished replay compares with the stored run. Returns true if they differ though nothing has changed. */
 bool replay_differs(FILE *out, const struct replay *r, const struct run_result *result, const struct history *h);
 
@@ -98,4 +99,4 @@ struct debug_options {
     const char *process; /* a name or an id, or "" */
 };
 /* Repeats the run up to the moment, and hands it over. Returns the status of the debugger or the shell, or -1. */
-int replay_debug(struct replay *r, const struct debug_options *how, struct error *e);
+[[nodiscard]] int replay_debug(struct replay *r, const struct debug_options *how, struct error *e);

@@ -138,7 +138,8 @@ int replay_open(struct replay *r, const char *store, const char *name, struct er
     *r = (struct replay){store, name};
     struct rundb *s = store_find_run(store, name, true, &r->info, e);
     if (s) r->stored = run_options_of(&r->info, &r->options, e);
-    if (r->stored) rundb_run_folder(s, r->info.run, r->folder, sizeof r->folder, NULL); /* only the trace needs it */
+    if (r->stored)
+        (void)rundb_run_folder(s, r->info.run, r->folder, sizeof r->folder, NULL); /* only the trace needs it */
     if (r->stored) load_causes(r, s);
     rundb_close(s); /* the database must be closed before a fork */
     return r->stored ? 0 : -1;
@@ -149,28 +150,28 @@ void replay_close(struct replay *r) {
     run_info_free(&r->info);
     run_checks_free(r->checks, r->checks_count);
     free(r->causes);
-    free(r->found_target);
     free(r->trace);
 }
 
 /* If the target's path leads nowhere from this directory, looks from the one that holds the store, since the run was
  * probably made there. That comes before the stored path, which in a copied project leads to the original. */
 static void find_target(struct replay *r) {
-    const char *spec = r->options.target;
+    const char *spec = r->options.target->spec;
     char *name = xformat("%.*s", (int)third_party_name_size(spec), spec), *project = xformat("%s/../..", r->folder);
-    char stored[PATH_MAX];
+    char stored[PATH_MAX], *found = NULL;
     if (access(name, F_OK) != 0 && programs_moved(r->folder, "", stored)) {
         char *beside = *name != '/' && folder_has(project, name) ? realpath(project, NULL) : NULL;
         if (beside)
-            r->found_target = xformat("%s/%s", beside, spec + (strncmp(spec, "./", 2) == 0 ? 2 : 0));
+            found = xformat("%s/%s", beside, spec + (strncmp(spec, "./", 2) == 0 ? 2 : 0));
         else if (folder_has(stored, basename(name)))
-            r->found_target = xformat("%s/%s%s", stored, basename(name), spec + strlen(name));
+            found = xformat("%s/%s%s", stored, basename(name), spec + strlen(name));
         free(beside);
     }
-    if (r->found_target) {
-        fprintf(stderr, "note: there is no %s here, so the target is %s\n", name, r->found_target);
-        r->options.target = r->found_target;
+    if (found) {
+        fprintf(stderr, "note: there is no %s here, so the target is %s\n", name, found);
+        r->options.target = target_named(found);
     }
+    free(found);
     free(project);
     free(name);
 }
@@ -180,12 +181,12 @@ int replay_restore_target(struct replay *r, struct error *e) {
     find_target(r);
     char *target = xformat("%s/" SIMULATED_TARGET_FILE, r->folder), path[PATH_MAX];
     struct error how;
-    if (target_use_file(r->options.target, target, e)) {
+    if (target_use_file(r->options.target->spec, target, e)) {
         free(target);
         return -1;
     }
 
-    const struct target *t = target_of(r->options.target);
+    const struct target *t = r->options.target = target_of(r->options.target->spec);
     if (secret_digests_compare(target_secrets(t), r->folder, &how) != SECRETS_SAME)
         fprintf(stderr, "note: %s, so the replay may differ\n", how.text);
     if (programs_changed(r->folder, &how)) fprintf(stderr, "note: %s, so the replay may differ\n", how.text);
@@ -278,7 +279,7 @@ static void print_next_command(FILE *out, const struct replay *r, const struct r
     char *settings =
         run_settings(o->test_file ? &(struct run_options){.mutant = o->mutant, .invariants = o->invariants} : o);
     run_add_option(&command, has_test ? "test" : "hunt", scenario);
-    run_add_option(&command, "--target", target_reachable_spec(o->target));
+    run_add_option(&command, "--target", target_reachable_spec(o->target->spec));
     fprintf(out, "next     harrow%s%s%s\n", buffer_text(&command), has_test ? "" : " --seeds 1..100", settings);
     buffer_free(&command);
     free(scenario);
@@ -325,7 +326,7 @@ static bool print_changes(FILE *out, const struct run_result *result, const char
 static int compare_runs(FILE *out, const struct replay *r, const struct run_result *result) {
     const struct run_info *info = &r->info;
     const char *folder = r->folder;
-    const struct target *target = target_of(r->options.target);
+    const struct target *target = r->options.target;
     char program[PATH_MAX];
     bool cut_short = false; /* the stored run was interrupted, so its check "complete" is unknown */
     for (size_t i = 0; i < r->checks_count; i++)

@@ -26,7 +26,8 @@ static struct run_options without_observers(struct run_options o) {
 }
 
 static void drop_result(const struct run_options *o, struct run_result *out) {
-    if (*out->run_id && o->rundb) rundb_remove(o->rundb, out->run_id, &(struct error){""}); /* at worst, it stays */
+    if (*out->run_id && o->rundb)
+        (void)rundb_remove(o->rundb, out->run_id, &(struct error){""}); /* at worst, it stays */
     run_result_free(out);
     *out = (struct run_result){0};
 }
@@ -110,7 +111,7 @@ static int run_attempts(struct runner *r, struct attempt *a, struct run_result *
 static bool needs_unobserved_run(const struct run_options *o) {
     if (!run_is_observed(o) || o->revealed.is_known || world_is_real_time(o->world)) return false;
 
-    struct script *s = target_get(o->target, &(struct error){""}) ? run_load_script(o, NULL) : NULL;
+    struct script *s = target_load(o->target, &(struct error){""}) ? run_load_script(o, NULL) : NULL;
     bool may_reveal = s && script_may_reveal_needs(s);
     script_free(s);
     return may_reveal;

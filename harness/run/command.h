@@ -29,9 +29,9 @@ json_t *result_text(const char *text);
 
 /* These print `root` or write it to a file. They remove its unprinted parts, and add harrow's version to an object. */
 void result_print_json(json_t *root);
-int result_write_json(const char *path, json_t *root, struct error *e);
+[[nodiscard]] int result_write_json(const char *path, json_t *root, struct error *e);
 /* Checks that a file can be written. Commands call it first, so that no result is lost later. */
-int result_check_writable(const char *path, struct error *e);
+[[nodiscard]] int result_check_writable(const char *path, struct error *e);
 /* Closes a file that a command has written. If a write failed, or if it is not `complete`, removes the file, so that
  * nobody takes it for a whole one. */
-int result_close(FILE *file, const char *path, bool complete, struct error *e);
+[[nodiscard]] int result_close(FILE *file, const char *path, bool complete, struct error *e);

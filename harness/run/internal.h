@@ -49,11 +49,11 @@ struct runner *runner_new_with_maker(const struct world_maker *maker);
 struct outcome runner_attempt(struct runner *r, const struct attempt *a, struct run_result *out, struct error *e);
 
 /* Leaves a world whose nodes have started. On failure, `out` says whether the nodes or a need were the cause. */
-int run_prepare(struct runner *r, enum goal goal, struct run_result *out, struct error *e);
+[[nodiscard]] int run_prepare(struct runner *r, enum goal goal, struct run_result *out, struct error *e);
 const struct world_maker *runner_maker(const struct runner *r);
 void runner_free_world(struct runner *r);
 
-int run_refuse(const struct run_options *o, const struct scenario *s, struct error *e);
+[[nodiscard]] int run_refuse(const struct run_options *o, const struct scenario *s, struct error *e);
 
 void run_collect_notes(const struct runner *r, const struct attempt *a, struct run_result *out); /* needs the verdict */
 

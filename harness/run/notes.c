@@ -123,21 +123,7 @@ static void note_target(const struct runner *r, struct run_result *out) {
     if (r->scenario->omits_cas) notes_add(&out->notes, NOTE_NO_CAS);
 }
 
-static bool has_secret(struct bytes text) {
-    struct buffer copy = {0};
-    bool found = secrets_hidden(text, &copy).data != text.data;
-    buffer_free(&copy);
-    return found;
-}
-
-static bool has_secret_setting(const struct run_options *o) {
-    for (size_t i = 0; i < o->sets_count; i++)
-        if (has_secret(bytes_str(o->sets[i].value))) return true;
-    return has_secret(bytes_str(o->target + third_party_name_size(o->target)));
-}
-
 static void note_scenario(const struct runner *r, const struct attempt *a, struct run_result *out) {
-    if (has_secret_setting(&a->options)) notes_add(&out->notes, NOTE_SCENARIO_SECRET);
     if (r->scenario->regression.is_weak) notes_add(&out->notes, NOTE_WEAK_TEST);
     note_byzantine_nodes(r, out);
     if (r->scenario->world.metrics.count && r->backend == BACKEND_SIMULATOR)

@@ -56,6 +56,7 @@ static int start_world(struct runner *r, enum goal goal, struct error *e) {
     c.needs = r->scenario->needs;
     c.output = o->output;
     c.output.folder = r->folder;
+    c.output.keeps_disks = o->keep_disks;
     if (r->folder) c.output.pcap_folder = r->folder;
     c.output.pcap &= c.output.pcap_folder != NULL;
     struct world_caller caller = loop_caller(r);
@@ -73,13 +74,13 @@ static int start_world(struct runner *r, enum goal goal, struct error *e) {
     uint32_t founders = c.nodes - c.spares;
     r->world->quorums = quorums_of_target(&r->declared.shape, &r->target->services, founders,
                                           target_byzantine_max(r->target, founders));
-    uint64_t of_faults = run_certain_needs(o, r->scenario) & (FAULT_CAPABILITIES_END - 1);
-    uint64_t missing = of_faults & ~r->world->capabilities; /* for which the machine is to blame */
+    capability_mask of_faults = run_certain_needs(o, r->scenario) & (FAULT_CAPABILITIES_END - 1);
+    capability_mask missing = of_faults & ~r->world->capabilities; /* for which the machine is to blame */
     return missing ? capability_refuse(o->scenario_name, missing, r->target, r->backend, e) : 0;
 }
 
-static int choose_target(struct runner *r, const char *spec, struct error *e) {
-    r->target = target_get(spec, e);
+static int choose_target(struct runner *r, const struct target *t, struct error *e) {
+    r->target = target_load(t, e);
     if (r->target) node_names_use(&r->target->services);
     const char *model = r->target ? r->target->promises.transactions : NULL;
     if (!model || !*model || consistency_known(model)) return model ? 0 : -1;
@@ -88,13 +89,11 @@ static int choose_target(struct runner *r, const char *spec, struct error *e) {
 }
 
 static int choose_world(struct runner *r, struct error *e) {
-    const struct world_kind *kind = world_kind_find(r->options->world);
-    if (!kind) return error_set(e, "there is no world \"%s\"; choose sim or local", r->options->world);
-    if (*r->target->bin && r->target->runs_in_process && !kind->real_time)
+    if (*r->target->bin && r->target->runs_in_process && !world_is_real_time(r->options->world))
         return error_set(
             e, "%s: another build of harrow cannot run inside the simulator; add :process=true or --world local",
             r->target->spec);
-    enum backend backend = backend_of(r->target, kind->name, &r->options->hosts);
+    enum backend backend = backend_of(r->target, r->options->world, &r->options->hosts);
     if (backend != r->backend && !r->test_maker) runner_free_world(r);
     r->backend = backend;
     return 0;
@@ -130,7 +129,7 @@ static int load_scenario(struct runner *r, struct error *e) {
 
     r->scenario = script_scenario(r->script);
     if (r->scenario->target == r->target) return 0;
-    return choose_target(r, r->scenario->target->spec, e) || choose_world(r, e) ? -1 : 0;
+    return choose_target(r, r->scenario->target, e) || choose_world(r, e) ? -1 : 0;
 }
 
 /* Decides what the run keeps: in its history, and in a directory. */

@@ -131,9 +131,10 @@ struct recheck run_recheck(struct rundb *s, const struct run_info *info, struct 
     struct run_options o;
     buffer_printf(&note, "%s", e.text);
     struct stored_options *stored = run_options_of(info, &o, &e);
+    if (stored) o.target = target_of(info->target);
     struct script *script = stored ? run_load_script(&o, &e) : NULL;
     if (script)
-        repeat_history_checks(script, target_of(o.target), h, limits, &note, &out);
+        repeat_history_checks(script, o.target, h, limits, &note, &out);
     else
         buffer_printf(&note, "; none of its checks was repeated, since its scenario does not load: %s", e.text);
     out.note = (char *)note.data;

@@ -20,6 +20,6 @@ void recheck_free(struct recheck *r);
 /* Finds the built-in models that the run in this folder applied to `h`, which is its history or an import of that.
  * Finds none if the folder has no facts, and returns -1 if they cannot be read. */
 struct run_models;
-int run_models_load(const char *folder, struct history *h, struct run_models *out, struct error *e);
+[[nodiscard]] int run_models_load(const char *folder, struct history *h, struct run_models *out, struct error *e);
 /* Returns a table of the nodes' states before a violation of the run in this folder, or NULL if they reported none. */
 char *run_states_before(const char *folder, struct history *h, const struct check_result *violation);

@@ -9,27 +9,27 @@ static uint64_t needed_operations(const struct generator *g) {
     return CAPABILITY_OPERATIONS(g && g->ops->functions ? g->ops->functions(g) & ((1u << OP_CUSTOM) - 1) : 0);
 }
 
-uint64_t run_certain_needs(const struct run_options *o, const struct scenario *s) {
+capability_mask run_certain_needs(const struct run_options *o, const struct scenario *s) {
     uint32_t skipped = o->without;
     if (skipped >> FAULT_KILL & 1) skipped |= FAULT_DROPS_NAMES | FAULT_MOVES;
     if (skipped >> FAULT_DISK & 1) skipped |= FAULT_WHOLE_DISKS | FAULT_DISK_FILES | FAULT_CALL_DELAYS;
 
     const struct world_config *w = &s->world;
-    uint64_t needs = s->certain_needs & ~skipped;
+    capability_mask needs = s->certain_needs & ~skipped;
     if (w->spares) needs |= w->twins ? NEEDS_TWINS : NEEDS_MEMBERS;
-    if (s->ordered) needs |= CAPABILITY_ORDER;
-    if (scenario_needs_program(s)) needs |= CAPABILITY_MAELSTROM;
-    if (w->tests.enabled) needs |= CAPABILITY_TEST_COMMANDS;
-    if (w->early_faults) needs |= CAPABILITY_EARLY_FAULTS;
-    if (s->target->names && s->target->names->routes) needs |= CAPABILITY_ROUTES;
+    if (s->ordered) needs |= CAPABILITY(ORDER);
+    if (scenario_needs_program(s)) needs |= CAPABILITY(MAELSTROM);
+    if (w->tests.enabled) needs |= CAPABILITY(TEST_COMMANDS);
+    if (w->early_faults) needs |= CAPABILITY(EARLY_FAULTS);
+    if (s->target->names && s->target->names->routes) needs |= CAPABILITY(ROUTES);
     /* `lacks` only steers hunts and suites, but `steps` says what the target can do. */
     if (s->target->file && s->target->steps && !s->target->assumes_steps)
         needs |= s->features & CAPABILITY_STEPS(ALL_STEPS);
     return needs | needed_operations(s->workload) | needed_operations(s->final_reads);
 }
 
-uint64_t run_lacks(const struct run_options *o, const struct target *t, uint64_t among) {
-    uint64_t lacking = capabilities_lacking(t, backend_of(t, o->world, &o->hosts), among);
+capability_mask run_lacks(const struct run_options *o, const struct target *t, capability_mask among) {
+    capability_mask lacking = capabilities_lacking(t, backend_of(t, o->world, &o->hosts), among);
     if (t->assumes_steps && among & ~lacking & CAPABILITY_STEPS(ALL_STEPS))
         lacking |= among & CAPABILITY_STEPS(run_refused_steps(o, true));
     return lacking;
@@ -38,9 +38,9 @@ uint64_t run_lacks(const struct run_options *o, const struct target *t, uint64_t
 char *run_unmet_need(const struct run_options *o, const struct scenario *s) {
     const struct target *t = s->target;
     uint32_t founders = s->world.nodes - s->world.spares;
-    uint64_t needs = run_certain_needs(o, s) | s->features;
+    capability_mask needs = run_certain_needs(o, s) | s->features;
     if (needs & CAPABILITY_STEPS(ALL_STEPS)) needs |= CAPABILITY_OPERATIONS(1u << OP_TXN);
-    uint64_t lacking = run_lacks(o, t, needs);
+    capability_mask lacking = run_lacks(o, t, needs);
     const struct capability *first = capability_first(lacking);
     if (first && !first->operation) return xstrdup(first->name);
 
@@ -67,7 +67,7 @@ static int refuse_options_of_program(const struct run_options *o, const struct t
 int run_refuse(const struct run_options *o, const struct scenario *s, struct error *e) {
     const struct target *t = s->target;
     const struct world_config *w = &s->world;
-    uint64_t unmet = run_lacks(o, t, run_certain_needs(o, s));
+    capability_mask unmet = run_lacks(o, t, run_certain_needs(o, s));
     if (t->routed && refuse_options_of_program(o, t, e)) return -1;
     if (o->hosts.names && third_party_has_pods(t->file))
         return error_set(e, "%s has pods, which run only on one machine; remove --hosts", t->name);

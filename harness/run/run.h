@@ -66,9 +66,11 @@ struct known_steps { /* takes the place of a trial; see step_trial.c */
 struct run_options {
     const char *scenario_name; /* names the scenario in messages and the run database */
     struct bytes scenario_text;
-    const json_t *generated;             /* of a stored run; it belongs to this text, and to the seed and sets below */
-    bool only_printed;                   /* as in struct script_options */
-    const char *target, *world, *mutant; /* for example "raft", "sim" and "" */
+    const json_t *generated; /* of a stored run; it belongs to this text, and to the seed and sets below */
+    bool only_printed;       /* as in struct script_options */
+    const struct target *target;
+    const char *mutant; /* such as "raft/old-vote-counted", or "" */
+    enum world_kind world;
     struct hosts_options hosts;
     uint64_t seed;
     /* If the run has several causes, this one decides. NULL stands for that of the scenario's `regression`, if any. */
@@ -125,10 +127,10 @@ struct run_result {
     bool is_regression;      /* the scenario is a regression test */
     bool only_speed;         /* the run is not valid, but only by limits on speed or for too few operations */
     struct revealed_needs revealed;
-    uint32_t asked_needs;   /* the capabilities that the nemeses declared or asked for */
-    uint64_t refused_needs; /* if a refusal ended the run without a result: the capabilities that it needed */
-    bool only_untested;     /* the run is unknown, but only because its operations or faults tested too little */
-    bool failed_start;      /* the nodes or the test commands did not come up, and their logs tell why */
+    uint32_t asked_needs;          /* the capabilities that the nemeses declared or asked for */
+    capability_mask refused_needs; /* if a refusal ended the run without a result: the capabilities that it needed */
+    bool only_untested;            /* the run is unknown, but only because its operations or faults tested too little */
+    bool failed_start;             /* the nodes or the test commands did not come up, and their logs tell why */
     bool stopped_at_violation;
     bool is_over_budget;  /* `early_stop` has cut the run, because it took too many events */
     bool is_idle;         /* nothing exercised the application, although its target does not say `tests = false` */
@@ -181,10 +183,10 @@ bool runner_has_no_leader(const struct runner *r); /* that shape says so */
 
 /* Returns 0 if the run has a verdict. Otherwise sets e, and returns 254 for a bad scenario or option, or 255 for an
  * internal error. */
-int runner_run(struct runner *r, const struct run_options *o, struct run_result *out, struct error *e);
+[[nodiscard]] int runner_run(struct runner *r, const struct run_options *o, struct run_result *out, struct error *e);
 /* Calls runner_run with a temporary runner. `e` may be NULL. If `out` is NULL, only the observers see the run, and no
  * check runs. */
-int run_once(const struct run_options *o, struct run_result *out, struct error *e);
+[[nodiscard]] int run_once(const struct run_options *o, struct run_result *out, struct error *e);
 /* A check that was stopped might have become the cause of its run. So if one of two runs has such a check, they may
  * have failed in the same way although their causes differ. It then suffices that the other has the same violation. */
 bool run_has_stopped_check(const struct run_result *r);
@@ -196,9 +198,9 @@ bool run_is_observed(const struct run_options *o);                              
 /* Returns a setting that the scenario names and its target lacks, or NULL. The caller frees it. */
 char *run_lacked_setting(const struct run_options *o);
 /* Returns the capabilities without which the scenario cannot start. A function of it may ask for more later. */
-uint64_t run_certain_needs(const struct run_options *o, const struct scenario *s);
+capability_mask run_certain_needs(const struct run_options *o, const struct scenario *s);
 /* Returns those of `among` that the target or the backend lacks. A step of `txn` among them may cause a trial. */
-uint64_t run_lacks(const struct run_options *o, const struct target *t, uint64_t among);
+capability_mask run_lacks(const struct run_options *o, const struct target *t, capability_mask among);
 /* Returns why the scenario is no test of its target, as the words after "it needs"; or NULL. The caller frees it. */
 char *run_unmet_need(const struct run_options *o, const struct scenario *s);
 
@@ -259,6 +261,6 @@ struct check_result *run_checks_of_rows(const struct check_row *rows, size_t cou
 void run_checks_free(struct check_result *checks, size_t count);
 /* Writes the report, plots and history.jsonl into the run's folder. `warning` says which parts are missing. Returns -1
  * if there is no report. */
-int run_write_report(struct rundb *s, const struct run_info *info, const struct history *h,
-                     const struct check_result *checks, size_t checks_count, char *path, size_t path_size,
-                     struct error *warning, struct error *e);
+[[nodiscard]] int run_write_report(struct rundb *s, const struct run_info *info, const struct history *h,
+                                   const struct check_result *checks, size_t checks_count, char *path, size_t path_size,
+                                   struct error *warning, struct error *e);

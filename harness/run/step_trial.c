@@ -109,7 +109,7 @@ static void try_in_child(const struct run_options *o, const char *folder, struct
 }
 
 struct step_trial run_try_steps(const struct run_options *o) {
-    const struct target *t = target_of(o->target);
+    const struct target *t = o->target;
     struct step_trial trial = {0};
     char *folder = world_is_real_time(o->world) ? xformat("%s/harrow-steps-XXXXXX", temporary_folder()) : NULL;
     if (target_missing(t)) {
@@ -160,20 +160,20 @@ static const struct tried_target *find_tried(const char *spec) {
 
 uint32_t run_refused_steps(const struct run_options *o, bool may_try) {
     if (o->steps.is_known) return o->steps.refused;
-    const struct tried_target *known = find_tried(o->target);
+    const struct tried_target *known = find_tried(o->target->spec);
     if (known) return known->refused;
-    if (!may_try || !target_of(o->target)->assumes_steps) return 0;
+    if (!may_try || !o->target->assumes_steps) return 0;
 
-    fprintf(stderr, "harrow: trying which steps of `txn` work in %s\n", target_of(o->target)->name);
+    fprintf(stderr, "harrow: trying which steps of `txn` work in %s\n", o->target->name);
     struct step_trial trial = run_try_steps(o);
     struct tried_target *t = xmalloc(sizeof *t);
-    *t = (struct tried_target){xstrdup(o->target), trial.refused, .next = tried_targets};
+    *t = (struct tried_target){xstrdup(o->target->spec), trial.refused, .next = tried_targets};
     tried_targets = t;
     step_trial_describe(&trial, &t->note);
     return t->refused;
 }
 
 const char *run_steps_note(const struct run_options *o) {
-    const struct tried_target *t = find_tried(o->target);
+    const struct tried_target *t = find_tried(o->target->spec);
     return t ? (const char *)t->note.data : NULL;
 }

@@ -60,7 +60,7 @@ static const char *expected_check(const struct runner *r) {
     for (size_t i = 0; i < r->scenario->expectations_count; i++) {
         const struct expectation *x = &r->scenario->expectations[i];
         /* The planted bug may add settings to the name of the target. */
-        bool applies = *mutant || !*x->target || strcmp(x->target, r->options->target) == 0;
+        bool applies = *mutant || !*x->target || strcmp(x->target, r->options->target->spec) == 0;
         if (*x->check && applies && strcmp(x->mutant, mutant) == 0) return x->check;
     }
     return NULL;

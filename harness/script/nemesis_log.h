@@ -37,7 +37,7 @@ struct failed_expectation {
 };
 
 /* These numbers are stored with a run. */
-enum fallback_kind {
+enum fallback_kind : uint8_t {
     FALLBACK_NOTE,
     FALLBACK_NO_LEADER, /* harrow knew no leader among the nodes that were meant */
     FALLBACK_BLIND,     /* it did not even know which nodes were meant, so the fault may have tested nothing */
@@ -48,7 +48,7 @@ enum fallback_kind {
 struct fallback { /* something that harrow guessed or could not do when it selected nodes or applied a fault */
     const char *text;
     uint32_t nodes; /* those that it concerned, in the whole run; may be 0 */
-    uint8_t kind;   /* enum fallback_kind */
+    enum fallback_kind kind;
     uint32_t among; /* if the scenario asked for a role: the nodes whose leader harrow looked for */
 };
 

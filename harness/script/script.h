@@ -11,6 +11,7 @@
 #include "base/notes.h"
 #include "checkers/checkers.h"
 #include "harness/script/workloads/generator.h"
+#include "harness/worlds/capabilities.h"
 #include "harness/worlds/settings.h"
 
 /* The longest main phase, whether the scenario, --set or --time gives it. Times in nanoseconds stay exact in a double
@@ -156,7 +157,7 @@ struct scenario { /* the plain data of a scenario; the script owns it */
     uint32_t leader_nodes;      /* mask of the nodes on which the leader should be; 0 means any node */
     uint32_t needs;             /* mask of the capabilities (nemesis/fault.h) to prepare for; it may have too many */
     uint32_t certain_needs;     /* those that the nemeses have declared: without them, a run is refused at its start */
-    uint64_t features;          /* the capabilities without which its workload is no test, such as steps of `txn` */
+    capability_mask features;   /* the capabilities without which its workload is no test, such as steps of `txn` */
     bool has_own_nemesis;       /* a nemesis runs a function of the scenario, which declares nothing */
     uint32_t open_needs;        /* those that the run lacks, but would get by starting again */
     bool has_revealed_spares;   /* it has spare slots only because an earlier attempt lacked them */
@@ -248,8 +249,8 @@ struct script_cluster {
 /* Starts the nemeses. The wake-ups that they request from the world have SCRIPT_TAG set in their tag. The caller passes
  * those tags to script_wake. */
 #define SCRIPT_TAG (UINT64_C(1) << 63)
-int script_start(struct script *s, struct script_cluster *cluster, struct error *e);
-int script_wake(struct script *s, uint64_t tag, struct error *e);
+[[nodiscard]] int script_start(struct script *s, struct script_cluster *cluster, struct error *e);
+[[nodiscard]] int script_wake(struct script *s, uint64_t tag, struct error *e);
 bool script_has_nemeses_left(const struct script *s); /* one of the scenario, or its offspring, has not returned */
 void script_stop(struct script *s);                   /* stops all nemeses; the caller ends their faults */
 /* Returns what the stopped nemeses have done, and what they had left to do. */
@@ -297,11 +298,11 @@ void script_check_model(struct script *s, int lua_index, const struct history *h
 
 /* Passes each operation through the function that this file returns, which may change or drop it. After -1, h may only
  * be cleared or freed. */
-int script_map_history(const char *name, struct bytes text, struct history *h, struct error *e);
+[[nodiscard]] int script_map_history(const char *name, struct bytes text, struct history *h, struct error *e);
 
 /* Finds a scenario by its path, or a shipped one by its name ("leader-kill" or "scenarios/leader-kill.lua"). The caller
  * frees *name and *text. */
-int script_find(const char *argument, char **name, struct bytes *text, struct error *e);
+[[nodiscard]] int script_find(const char *argument, char **name, struct bytes *text, struct error *e);
 bool script_is_experiment(const char *path); /* whether it is a YAML file for Chaos Mesh or Litmus */
 /* Returns the argument for which script_find finds this scenario again. The caller frees it. */
 char *script_argument(const char *name, struct bytes text);

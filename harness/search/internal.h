@@ -87,7 +87,8 @@ static inline struct journal_event *plan_events_end(const struct plan *p) {
  * or if the run does not fail. */
 #define PLAN_RUN_PASSES (-2)  /* from plan_record, if the run is no longer invalid; -1 for other errors */
 #define PLAN_INTERRUPTED (-3) /* the same, without a message */
-int plan_record(const struct run_options *o, struct plan_origin *origin, struct plan *out, struct error *e);
+[[nodiscard]] int plan_record(const struct run_options *o, struct plan_origin *origin, struct plan *out,
+                              struct error *e);
 void plan_origin_free(struct plan_origin *origin); /* also the struct itself */
 struct plan plan_copy(const struct plan *p);
 void plan_free(struct plan *p);

@@ -16,20 +16,20 @@ static const char *keep(char *text) {
 }
 
 /* The last value of a setting counts, so one that `wins` goes to the end of the spec. */
-static const char *with_setting(const char *spec, struct script_set set, bool wins) {
-    int at = (int)(wins ? strlen(spec) : third_party_name_size(spec));
-    return keep(xformat("%.*s:%s=%s%s", at, spec, set.key, set.value, spec + at));
+static const struct target *with_setting(const struct target *t, struct script_set set, bool wins) {
+    int at = (int)(wins ? strlen(t->spec) : third_party_name_size(t->spec));
+    return target_of(keep(xformat("%.*s:%s=%s%s", at, t->spec, set.key, set.value, t->spec + at)));
 }
 
-static const char *without_setting(const char *spec, const char *key) {
-    const char *start = keep(xformat(":%s=", key));
+static const struct target *without_setting(const struct target *t, const char *key) {
+    const char *start = keep(xformat(":%s=", key)), *spec = t->spec;
     for (const char *at; (at = strstr(spec, start));)
         spec = keep(xformat("%.*s%s", (int)(at - spec), spec, at + 1 + third_party_name_size(at + 1)));
-    return spec;
+    return target_of(spec);
 }
 
 static bool accepts(const struct target *t, struct script_set set) {
-    return target_get(with_setting(t->spec, set, true), &(struct error){""}) != NULL;
+    return !with_setting(t, set, true)->is_stand_in;
 }
 
 /* Returns whether the value is one of cluster.reads, and the target obeys that field. */
@@ -49,8 +49,8 @@ static void remove_set(struct run_options *o, struct script_set *sets, size_t at
 /* Removes the settings that the target lacks from o->target, stores them in `out`, and returns their number. */
 static size_t take_from_target(struct run_options *o, const struct target *t, struct script_set *out, size_t room) {
     size_t count = 0;
-    const char *at = o->target + strlen(t->name);
-    o->target = t->name;
+    const char *at = o->target->spec + strlen(t->name);
+    o->target = t;
     while (*at++) {
         int size = (int)third_party_name_size(at), key_size = (int)strcspn(at, "=");
         struct script_set set = {keep(xformat("%.*s", key_size, at)),
@@ -81,7 +81,7 @@ static bool belongs_to_target(struct run_options o, const struct target *t, stru
     struct unknown_key unknown;
     if (run_script_loads(&o, &unknown)) return false;
     if (unknown.name) return unknown.name == set.key;
-    return target_get(with_setting(o.target, set, true), &(struct error){""}) != NULL;
+    return accepts(o.target, set);
 }
 
 static void move_to_target(struct run_options *o, const struct target *t, struct script_set *sets, bool sets_win) {
@@ -97,7 +97,7 @@ static void move_to_target(struct run_options *o, const struct target *t, struct
 
 static void keep_one_read_mode(struct run_options *o, struct script_set *sets, bool sets_win) {
     for (size_t i = 0; i < o->sets_count;) {
-        const struct target *t = target_of(o->target);
+        const struct target *t = o->target;
         if (!is_read_mode(t, sets[i]) || !target_spec_sets(t, sets[i].key)) {
             i++;
             continue;
@@ -113,15 +113,15 @@ static void keep_one_read_mode(struct run_options *o, struct script_set *sets, b
 
 void route_settings(struct run_options *o, struct script_set sets[2 * SETS_MAX], bool sets_win) {
     assert(o->sets == sets);
-    int name_size = (int)third_party_name_size(o->target);
-    if (!o->sets_count && !o->target[name_size]) return;
+    int name_size = (int)third_party_name_size(o->target->spec);
+    if (!o->sets_count && !o->target->spec[name_size]) return;
 
     struct error ignored; /* the caller reports it when it loads the target */
     struct script_set taken[SETS_MAX];
     size_t taken_count = 0, given_count = o->sets_count;
-    const struct target *t = target_get(o->target, &ignored);
-    if (!t) {
-        t = target_get(keep(xformat("%.*s", name_size, o->target)), &ignored);
+    const struct target *t = o->target;
+    if (t->is_stand_in) {
+        t = target_get(keep(xformat("%.*s", name_size, t->spec)), &ignored);
         if (!t || t->routed) return; /* a node program takes any key, as an environment variable */
         taken_count = take_from_target(o, t, taken, given_count < SETS_MAX ? SETS_MAX - given_count : 0);
     }
@@ -145,7 +145,7 @@ void route_settings(struct run_options *o, struct script_set sets[2 * SETS_MAX],
 void route_swept(struct run_options *o, struct script_set *sets, struct script_set other) {
     for (size_t i = 0; i < o->sets_count; i++) {
         if (sets[i].prefix || strcmp(sets[i].key, other.key) != 0) continue;
-        if (!belongs_to_target(*o, target_of(o->target), other)) return;
+        if (!belongs_to_target(*o, o->target, other)) return;
         o->target = with_setting(o->target, sets[i], true);
         remove_set(o, sets, i);
         return;

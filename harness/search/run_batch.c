@@ -13,7 +13,6 @@ void scenario_source_free(struct source *s) {
     free(s->name);
     free((void *)(uintptr_t)s->text.data);
     free(s->pinned_words);
-    free(s->pinned_target);
     *s = (struct source){0};
 }
 
@@ -46,10 +45,10 @@ struct run_options source_options(struct source *s, const struct run_request *r)
     const struct run_options *pinned = &s->pinned.options;
     struct run_options o = r->options;
     if (!o.mutant) o.mutant = pinned->mutant ? pinned->mutant : "";
-    if (!o.target) o.target = pinned->target ? pinned->target : target_of_mutant(o.mutant);
+    if (!o.target) o.target = pinned->target ? pinned->target : target_named(target_of_mutant(o.mutant));
     if (!request_sets(r, "time")) o.time_ns = pinned->time_ns;
     if (!r->has_seed) o.seed = pinned->seed;
-    o.target = target_for_mutant(o.target, o.mutant);
+    o.target = target_for_mutant(target_of(o.target->spec), o.mutant);
     o.without |= pinned->without;
     o.scenario_name = s->name;
     o.scenario_text = s->text;
@@ -91,7 +90,7 @@ static void hint_at_unknown_key(const struct target *t, struct unknown_key key, 
 
 /* A value that the scenario refuses may have been meant for the target, so this appends what the target accepts. */
 static void hint_at_target_settings(const struct run_options *o, struct error *e) {
-    const struct target *t = target_of(o->target);
+    const struct target *t = o->target;
     struct unknown_key unknown;
     if (t->routed || !o->sets_count || run_script_loads(o, &unknown)) return;
     if (unknown.name) {
@@ -106,7 +105,7 @@ static void hint_at_target_settings(const struct run_options *o, struct error *e
         if (!target_has_setting(t, set->key) || run_script_loads(&alone, NULL)) continue;
 
         struct error why;
-        char *spec = xformat("%s:%s=%s", o->target, set->key, set->value);
+        char *spec = xformat("%s:%s=%s", o->target->spec, set->key, set->value);
         if (!target_get(spec, &why))
             string_append(e->text, sizeof e->text, ". The target refuses it, too: %s", why.text);
         free(spec);
@@ -116,7 +115,7 @@ static void hint_at_target_settings(const struct run_options *o, struct error *e
 int scenario_check(const struct run_options *o, struct script **loaded, struct error *e) {
     struct script *s = run_load_script(o, e);
     struct error cause; /* a scenario may fail only because it learns nothing of a target that does not load */
-    if (!s && !target_get(o->target, &cause))
+    if (!s && !target_load(o->target, &cause))
         error_set(e, "%s", cause.text);
     else if (!s)
         hint_at_target_settings(o, e);
@@ -139,7 +138,7 @@ static int prepare_for_programs(const struct target *t, bool real_time, struct e
 }
 
 int prepare_process(const struct run_options *o, struct error *e) {
-    const struct target *target = target_get(o->target, e);
+    const struct target *target = target_load(o->target, e);
     if (!target) return -1;
     if (o->mutant && *o->mutant && !mutant_find(o->mutant))
         return error_no_such(e, "mutant", o->mutant, mutant_nearest(o->mutant));

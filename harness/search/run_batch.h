@@ -18,7 +18,7 @@ struct source { /* a scenario file */
     char *name;
     struct bytes text;
     struct run_request pinned;            /* the options of its lines "-- harrow: --seed 7 --time 3" */
-    char *pinned_words, *pinned_target;   /* the memory that `pinned` points into */
+    char *pinned_words;                   /* the memory that `pinned` points into */
     struct script_set sets[2 * SETS_MAX]; /* the memory that the result of source_options points into */
     bool seed_known;                      /* the seed is pinned or requested; set by source_options */
 };
@@ -35,17 +35,17 @@ void route_swept(struct run_options *o, struct script_set *sets, struct script_s
 struct run_options source_routed_options(struct source *s, const struct run_request *r);
 const char *sets_find(const struct script_set *sets, size_t count, const char *key); /* returns the value, or NULL */
 /* Checks that the scenario loads with these options. If `loaded` is not NULL, the caller gets and frees the script. */
-int scenario_check(const struct run_options *o, struct script **loaded, struct error *e);
+[[nodiscard]] int scenario_check(const struct run_options *o, struct script **loaded, struct error *e);
 /* Loads the target, and enters namespaces if the nodes are processes. That forks, so call it before you open anything
  * that the parent must not share. */
-int prepare_process(const struct run_options *o, struct error *e);
+[[nodiscard]] int prepare_process(const struct run_options *o, struct error *e);
 
 struct target_list {
     const char **names;
     size_t count;
 };
 /* Splits the value of --targets, and refuses an empty or a repeated name. The list lives in `memory`. */
-int target_list_parse(const char *text, struct arena *memory, struct target_list *out, struct error *e);
+[[nodiscard]] int target_list_parse(const char *text, struct arena *memory, struct target_list *out, struct error *e);
 
 struct run_batch {
     struct run_request request;
@@ -67,7 +67,7 @@ struct run_batch {
     double wall_seconds; /* includes the earlier starts of a shard */
 };
 /* Runs the work of `p` with the batch's workers, time limit and shard, until it is done or interrupted. */
-int batch_run(struct run_batch *b, struct pool p, struct error *e);
+[[nodiscard]] int batch_run(struct run_batch *b, struct pool p, struct error *e);
 double batch_seconds(const struct run_batch *b); /* since the start of batch_run */
 /* Estimates the time until so many runs are done, or until the time limit. */
 double batch_seconds_left(const struct run_batch *b, uint64_t runs);
@@ -125,7 +125,7 @@ static inline const char *shard_gaps(const struct shard *s) { /* unless it is ""
 void shard_add_input(struct shard *s, const struct run_options *o);
 /* Creates or continues the record. Call it after shard_add_input and prepare_process. Refuses a record, also in a
  * merge, whose inputs or files have changed. */
-int shard_open(struct shard *s, FILE *out, struct error *e);
+[[nodiscard]] int shard_open(struct shard *s, FILE *out, struct error *e);
 bool shard_owns(const struct shard *s, uint64_t index);  /* a merge owns all indices */
 bool shard_wants(const struct shard *s, uint64_t index); /* the index is owned and has no report yet */
 
@@ -139,10 +139,10 @@ struct measured_limit limit_from_json(const json_t *object);
 
 /* For the pool. */
 typedef bool shard_listener(void *ctx, const struct pool_report *r); /* returns false to ignore a damaged report */
-int shard_replay(struct shard *s, bool timed, shard_listener *on_report, void *ctx, struct error *e);
-int shard_append(struct shard *s, const struct pool_report *r, struct error *e);
+[[nodiscard]] int shard_replay(struct shard *s, bool timed, shard_listener *on_report, void *ctx, struct error *e);
+[[nodiscard]] int shard_append(struct shard *s, const struct pool_report *r, struct error *e);
 void shard_add_crash(struct shard *s, const struct pool_report *r);
-int shard_complete(struct shard *s, uint64_t runs, struct error *e);
+[[nodiscard]] int shard_complete(struct shard *s, uint64_t runs, struct error *e);
 
 struct merge {          /* zero-initialise it, and call merge_free also after an error */
     struct shard shard; /* replays the chosen records, once merge_stores has run */
@@ -153,6 +153,7 @@ struct merge {          /* zero-initialise it, and call merge_free also after an
     struct record **chosen; /* for each of its shards, the record to merge, or NULL */
     struct buffer problems; /* a line for each kind of problem, and for each folder that is left out */
 };
-int merge_find(struct merge *m, const char *const *folders, size_t count, struct error *e);
-int merge_stores(struct merge *m, const char *store, struct error *e); /* copies the shards' runs into the store */
+[[nodiscard]] int merge_find(struct merge *m, const char *const *folders, size_t count, struct error *e);
+[[nodiscard]] int merge_stores(struct merge *m, const char *store,
+                               struct error *e); /* copies the shards' runs into the store */
 void merge_free(struct merge *m);

@@ -10,7 +10,7 @@ void put_without_pragmas(struct buffer *out, struct bytes text) {
 }
 
 void pragma_write(const struct run_options *o, const struct script *drawn, struct buffer *text) {
-    buffer_printf(text, PRAGMA " --target %s --seed %lu", o->target, o->seed);
+    buffer_printf(text, PRAGMA " --target %s --seed %lu", o->target->spec, o->seed);
     if (o->time_ns) buffer_seconds(text, " --time ", o->time_ns);
     for (size_t i = 0; i < o->sets_count; i++) {
         const struct script_set *s = &o->sets[i];

@@ -29,7 +29,7 @@ struct pool_report {
     enum verdict verdict;
     bool interrupted, refused, crashed; /* `refused` means a bad scenario; `crashed` means that the worker died */
     uint32_t asked_needs;               /* as in struct run_result */
-    uint64_t refused_needs;             /* likewise */
+    capability_mask refused_needs;      /* likewise */
     bool only_speed, failed_start;      /* as in run_result */
     bool only_untested;                 /* the run is unknown, but only by checks that were not exercised */
     bool is_over_budget;                /* as in run_result */
@@ -74,7 +74,7 @@ struct pool {
     bool (*restore)(void *ctx, const struct pool_report *report, const json_t *detail);
     void *ctx;
 };
-int pool_run(const struct pool *p, struct error *e);
+[[nodiscard]] int pool_run(const struct pool *p, struct error *e);
 void *shared_calloc(size_t size);              /* returns zeroed memory that forked processes share; munmap frees it */
 bool pool_failed(const struct pool_report *r); /* the run is invalid and not tolerated, was refused, or crashed */
 
@@ -137,7 +137,8 @@ struct shrunk {
     double wall_seconds;
 };
 /* Finds a small scenario that fails for the same cause as the run with these options. */
-int shrink(const struct run_options *o, const struct shrink_options *how, struct shrunk *out, struct error *e);
+[[nodiscard]] int shrink(const struct run_options *o, const struct shrink_options *how, struct shrunk *out,
+                         struct error *e);
 void shrunk_free(struct shrunk *s);
 
 struct regression_options {
@@ -162,7 +163,7 @@ const char *regression_budget_text(const struct shrunk *s, uint64_t runs_max); /
 struct regression_test regression_test_make(const struct shrunk *s, const struct regression_options *how);
 
 /* Writes the scenario with the random values that the seed chooses. Returns false if it has no random values. */
-bool draw_scenario(const struct run_options *o, struct buffer *out, struct error *e);
+[[nodiscard]] bool draw_scenario(const struct run_options *o, struct buffer *out, struct error *e);
 
 struct observations { /* what the nodes of a third-party system did in a run, besides the history; zero-initialise */
     struct logs logs;
@@ -175,7 +176,7 @@ void observations_free(struct observations *seen);
 /* Returns when and how an invalid simulated run went wrong. Spends at most `for_ns` on repeating the run. */
 json_t *explain_failure(const struct run_options *o, const struct run_result *r, const struct history *h,
                         const struct observations *seen, uint32_t jobs, uint64_t for_ns);
-int explanation_save(json_t *explanation, const char *folder, struct error *e);
+[[nodiscard]] int explanation_save(json_t *explanation, const char *folder, struct error *e);
 /* Saves an explanation that takes about a second to compute. This is the callback for run_options.explain. */
 void explain_for_report(const struct run_options *o, const struct run_result *r, const struct history *h,
                         const char *folder);

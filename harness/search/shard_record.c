@@ -231,7 +231,7 @@ static void add_file(void *used, const char *name) {
 
 /* Adds what the target's commands name. The runs add what they are seen to execute or read. */
 static void add_target_files(struct shard *s, const struct run_options *o) {
-    const struct target *t = target_of(o->target);
+    const struct target *t = o->target;
     struct script *script = t->file ? run_load_script(o, NULL) : NULL;
     target_each_file(t, script ? script_scenario(script)->world.nodes : 1, add_file, &s->used);
     if (t->third_party) programs_collect_in(&s->used);
@@ -242,7 +242,7 @@ void shard_add_input(struct shard *s, const struct run_options *o) {
     if (!s) return;
     struct buffer scenario = {}, target = {}; /* a hash of their secrets would give a weak password away */
     run_conceal_scenario(o, o->scenario_text, &scenario);
-    target_conceal(target_of(o->target), &target);
+    target_conceal(o->target, &target);
     s->inputs = hash_bytes(bytes_of(scenario.data, scenario.size), s->inputs + 1);
     if (target.size) s->inputs = hash_bytes(bytes_of(target.data, target.size), s->inputs);
     buffer_free(&scenario);

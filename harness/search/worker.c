@@ -21,7 +21,7 @@ void worker_reset(void) {
 }
 
 const volatile sig_atomic_t *repetition_interrupts(const struct run_options *o) {
-    return target_of(o->target)->runs_in_process ? NULL : &interrupt_count;
+    return o->target->runs_in_process ? NULL : &interrupt_count;
 }
 
 struct run_options options_to_repeat(struct run_options o, const struct run_result *r) {
@@ -194,7 +194,7 @@ const struct history *worker_run(const char *rundb_path, const struct run_option
     struct run_options o = *options;
     o.seed = seed;
     bool stored = o.report || world_is_real_time(o.world);
-    o.output.skip_hash = !result && target_of(o.target)->runs_in_process && !stored;
+    o.output.skip_hash = !result && o.target->runs_in_process && !stored;
     o.observers.interrupts = interrupted;
     o.observers.shows_slow_start = false;
     if (!runner) runner = runner_new();

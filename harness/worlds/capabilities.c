@@ -76,7 +76,7 @@ static const char *lacks_maelstrom(const struct target *t, enum backend b) {
 
 static const char *lacks_early_faults(const struct target *t, enum backend b) {
     if (t->routed) return "a node program must first answer `init`; remove wait_for_ready = false";
-    bool has_setup = t->file && third_party_has(t->file, "setup");
+    bool has_setup = t->file && third_party_has(t->file, TARGET_SETUP);
     return has_setup ? "its `setup` must run undisturbed; remove wait_for_ready = false" : NULL;
 }
 
@@ -116,11 +116,11 @@ static const char *lacks_syncs(enum backend b) {
 }
 
 const struct capability capabilities[] = {
-    {CAPABILITY_MAELSTROM, "a node program", "maelstrom", ANYWHERE, lacks_maelstrom},
-    {CAPABILITY_ORDER, "ranges, revisions or leases", NULL, ANYWHERE, lacks_order},
-    {CAPABILITY_TEST_COMMANDS, "test commands", NULL, KERNEL | LOCAL, lacks_file},
-    {CAPABILITY_ROUTES, "the `routes` of its target", NULL, KERNEL | LOCAL},
-    {CAPABILITY_EARLY_FAULTS, "faults before the nodes are ready", NULL, ANYWHERE, lacks_early_faults},
+    {CAPABILITY(MAELSTROM), "a node program", "maelstrom", ANYWHERE, lacks_maelstrom},
+    {CAPABILITY(ORDER), "ranges, revisions or leases", NULL, ANYWHERE, lacks_order},
+    {CAPABILITY(TEST_COMMANDS), "test commands", NULL, KERNEL | LOCAL, lacks_file},
+    {CAPABILITY(ROUTES), "the `routes` of its target", NULL, KERNEL | LOCAL},
+    {CAPABILITY(EARLY_FAULTS), "faults before the nodes are ready", NULL, ANYWHERE, lacks_early_faults},
     {1u << FAULT_LINK, "link faults", NULL, ANYWHERE},
     {1u << FAULT_KILL, "kills", NULL, ANYWHERE},
     {1u << FAULT_PAUSE, "pauses", NULL, ANYWHERE},
@@ -157,12 +157,12 @@ const struct capability capabilities[] = {
      .step = STEP_BIT(constant)},
 #include "base/cluster/steps.def"
 #undef STEP
-    {CAPABILITY_SNAPSHOTS, "at least snapshot isolation", "snapshot_isolation", ANYWHERE, lacks_snapshots},
-    {CAPABILITY_SERIALIZABLE, "serializable transactions", "serializable", ANYWHERE, lacks_serializability},
+    {CAPABILITY(SNAPSHOTS), "at least snapshot isolation", "snapshot_isolation", ANYWHERE, lacks_snapshots},
+    {CAPABILITY(SERIALIZABLE), "serializable transactions", "serializable", ANYWHERE, lacks_serializability},
     {0},
 };
 
-enum backend backend_of(const struct target *t, const char *world, const struct hosts_options *hosts) {
+enum backend backend_of(const struct target *t, enum world_kind world, const struct hosts_options *hosts) {
     if (world_is_real_time(world)) return hosts->names ? BACKEND_HOSTS : BACKEND_LOCAL;
     return t->runs_in_process ? BACKEND_SIMULATOR : BACKEND_KERNEL;
 }
@@ -174,15 +174,15 @@ static const char *target_lacks(const struct capability *row, const struct targe
     return row->target_lacks ? row->target_lacks(t, b) : NULL;
 }
 
-uint64_t capabilities_lacking(const struct target *t, enum backend b, uint64_t among) {
-    uint64_t lacking = 0;
+capability_mask capabilities_lacking(const struct target *t, enum backend b, capability_mask among) {
+    capability_mask lacking = 0;
     EACH_CAPABILITY(row)
         if (row->bit & among && (!(row->backends >> b & 1) || target_lacks(row, t, b))) lacking |= row->bit;
     return lacking;
 }
 
 uint32_t capabilities_offered(const struct target *t, enum backend b) {
-    uint64_t of_faults = FAULT_CAPABILITIES_END - 1;
+    capability_mask of_faults = FAULT_CAPABILITIES_END - 1;
     return (uint32_t)(of_faults & ~capabilities_lacking(t, b, of_faults));
 }
 
@@ -193,7 +193,7 @@ uint32_t capabilities_machine_lacks(enum backend b, uint32_t among) {
     return lacking;
 }
 
-const struct capability *capability_first(uint64_t mask) {
+const struct capability *capability_first(capability_mask mask) {
     EACH_CAPABILITY(row)
         if (row->bit & mask) return row;
     return NULL;
@@ -214,7 +214,8 @@ static const char *way_to_backends(uint32_t others, enum backend b, const struct
     return "add :process=true to the target, or use --world local";
 }
 
-int capability_refuse(const char *subject, uint64_t missing, const struct target *t, enum backend b, struct error *e) {
+int capability_refuse(const char *subject, capability_mask missing, const struct target *t, enum backend b,
+                      struct error *e) {
     static const char *const backend_names[BACKENDS] = {"the simulator", "the simulated kernel", "the local world",
                                                         "a run across hosts"};
     const struct capability *row = capability_first(missing);

@@ -9,7 +9,7 @@
  * The steps of `txn` are the exception: if a target file does not declare them, the table offers all that the file
  * allows, and run_lacks() removes those that a trial has refused.
  *
- * A set of capabilities is a mask. Its lower 32 bits include those of nemesis/fault.h, which is all that a world or a
+ * A set of capabilities is a mask. Its lower 32 bits are those of nemesis/fault.h, which is all that a world or a
  * nemesis needs. */
 #pragma once
 
@@ -18,23 +18,31 @@
 #include "harness/worlds/config.h"
 #include "nemesis/fault.h"
 
-#define CAPABILITY_ORDER (FAULT_CAPABILITIES_END << 0)
-#define CAPABILITY_MAELSTROM (FAULT_CAPABILITIES_END << 1)
-#define CAPABILITY_TEST_COMMANDS (FAULT_CAPABILITIES_END << 2)
-#define CAPABILITY_EARLY_FAULTS (FAULT_CAPABILITIES_END << 3)
-#define CAPABILITY_ROUTES (FAULT_CAPABILITIES_END << 4)
-#define CAPABILITY_SNAPSHOTS (FAULT_CAPABILITIES_END << 5)
-#define CAPABILITY_SERIALIZABLE (FAULT_CAPABILITIES_END << 6)
+/* The capabilities that follow those of faults. After them come the operations and the steps. */
+enum {
+    RUN_CAPABILITY_ORDER,
+    RUN_CAPABILITY_MAELSTROM,
+    RUN_CAPABILITY_TEST_COMMANDS,
+    RUN_CAPABILITY_EARLY_FAULTS,
+    RUN_CAPABILITY_ROUTES,
+    RUN_CAPABILITY_SNAPSHOTS,
+    RUN_CAPABILITY_SERIALIZABLE,
+    RUN_CAPABILITIES
+};
+constexpr int FAULT_CAPABILITY_BITS = 32;
+
+/* It has as many bits as the tables have rows. */
+typedef unsigned _BitInt(FAULT_CAPABILITY_BITS + RUN_CAPABILITIES + OP_CUSTOM + TXN_STEPS) capability_mask;
+
+#define CAPABILITY(name) ((capability_mask)1 << (FAULT_CAPABILITY_BITS + RUN_CAPABILITY_##name))
 /* These two convert masks of enum op_function and of enum txn_step. */
-#define CAPABILITY_OPERATIONS(mask) ((FAULT_CAPABILITIES_END << 7) * (mask))
-#define CAPABILITY_STEPS(mask) (CAPABILITY_OPERATIONS(1u << OP_CUSTOM) * (mask))
-/* Each kind of fault, operation and step takes a bit. The last bit is a power of two, so it overflows to 0. */
-static_assert(CAPABILITY_STEPS(1u << (TXN_STEPS - 1)) != 0, "the capabilities no longer fit a mask of 64 bits");
+#define CAPABILITY_OPERATIONS(mask) ((capability_mask)(mask) << (FAULT_CAPABILITY_BITS + RUN_CAPABILITIES))
+#define CAPABILITY_STEPS(mask) (CAPABILITY_OPERATIONS(mask) << OP_CUSTOM)
 
 struct target;
 
 struct capability {
-    uint64_t bit;
+    capability_mask bit;
     const char *name;    /* completes "the scenario needs" */
     const char *feature; /* its name for supports(), or NULL */
     /* The next three provide it. Each function returns NULL, or what to do without it. NULL: nothing is needed. */
@@ -48,12 +56,13 @@ struct capability {
 extern const struct capability capabilities[]; /* the last row has no bit */
 #define EACH_CAPABILITY(row) for (const struct capability *row = capabilities; row->bit; row++)
 
-enum backend backend_of(const struct target *t, const char *world, const struct hosts_options *hosts);
+enum backend backend_of(const struct target *t, enum world_kind world, const struct hosts_options *hosts);
 /* Returns those of `among` that the target or the backend lacks, whatever the machine. */
-uint64_t capabilities_lacking(const struct target *t, enum backend b, uint64_t among);
+capability_mask capabilities_lacking(const struct target *t, enum backend b, capability_mask among);
 uint32_t capabilities_offered(const struct target *t, enum backend b); /* to nemeses, on a machine that lacks nothing */
 uint32_t capabilities_machine_lacks(enum backend b, uint32_t among);
-const struct capability *capability_first(uint64_t mask);            /* NULL for an empty mask */
+const struct capability *capability_first(capability_mask mask);     /* NULL for an empty mask */
 const struct capability *capability_of_feature(const char *feature); /* or NULL */
 /* Sets e to "SUBJECT needs NAME, which ... lacks: ADVICE" for the first of the missing ones, and returns -1. */
-int capability_refuse(const char *subject, uint64_t missing, const struct target *t, enum backend b, struct error *e);
+[[nodiscard]] int capability_refuse(const char *subject, capability_mask missing, const struct target *t,
+                                    enum backend b, struct error *e);

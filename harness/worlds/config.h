@@ -84,6 +84,7 @@ struct world_output {         /* what a world keeps of a run; the caller owns th
     bool pcap;                /* capture all links in pcap files */
     uint32_t pcap_snap_bytes; /* bytes to capture of each frame; 0: all */
     const char *pcap_folder;  /* for the captures in simulated time */
+    bool keeps_disks;         /* also those that may hold secrets */
     bool record;              /* only in real time: record the inputs of each bundled node */
     bool skip_hash;           /* the caller does not need trace_hash, so the world may skip hashing */
 };

@@ -8,7 +8,7 @@
 #define SHELL_SIGNAL_BASE 128 /* a shell whose command died of a signal exits with this plus the signal */
 
 /* What went wrong, according to the signal or the message. Stored runs have these numbers. */
-enum failure_subject {
+enum failure_subject : uint8_t {
     SUBJECT_OTHER,
     SUBJECT_IO,      /* a read or write failed */
     SUBJECT_MEMORY,  /* a memory fault, a race, or a sanitizer's report */
@@ -39,8 +39,8 @@ struct node_exit { /* a program ended, and harrow had not killed it; or one of i
     uint64_t time_ns;
     uint8_t node;
     uint8_t signal, status; /* the signal that ended it, or else 0 and its exit status */
-    uint8_t subject;        /* enum failure_subject */
-    bool failed_assertion;  /* of a bundled node */
+    enum failure_subject subject;
+    bool failed_assertion; /* of a bundled node */
     struct node_phase phase;
     uint32_t text;       /* the id of an interned text: how the process ended, and the end of its log */
     char last_line[144]; /* of its log, apart from stack frames, or the signal's name; "" if `text` says why */
@@ -61,7 +61,7 @@ struct node_failure { /* what a third-party node wrote to its log or its file of
         FAILURE_WRONG_PATTERN, /* this and the next kind mean that harrow may have missed a failure */
         FAILURE_WRONG_ASSERTION,
     } kind;
-    uint8_t subject; /* enum failure_subject */
+    enum failure_subject subject;
     struct node_phase phase;
     uint32_t text;              /* the id of an interned text */
     size_t summary_size;        /* the bytes of the text before its details; 0 if it has none */
@@ -95,7 +95,7 @@ struct client_incidents {
     bool is_shared; /* one program has served all clients */
 };
 
-enum delivery_kind {
+enum delivery_kind : uint8_t {
     DELIVERY_WRITE_ERROR, /* a write or a sync failed, or the disk was found full */
     DELIVERY_READ_ERROR,
     DELIVERY_STALL,      /* the node waited for its disk */

@@ -13,17 +13,17 @@ struct tests_config {
     bool is_sparse;    /* a suite runs only when a fault begins, and one pass after the faults is enough */
 };
 
-enum test_phase { TESTS_BEFORE, TESTS_MAIN, TESTS_AFTER }; /* the first one ends at time 0 */
-enum test_end { TEST_EXITED, TEST_KILLED, TEST_TIMED_OUT, TEST_NOT_STARTED };
+enum test_phase : uint8_t { TESTS_BEFORE, TESTS_MAIN, TESTS_AFTER }; /* the first one ends at time 0 */
+enum test_end : uint8_t { TEST_EXITED, TEST_KILLED, TEST_TIMED_OUT, TEST_NOT_STARTED };
 
 struct test_execution { /* one execution of a command; its texts are interned, or NO_STRING */
     uint32_t name;
     uint32_t op;               /* its operation in the history; UINT32_MAX in TESTS_BEFORE */
     uint64_t start_ns, end_ns; /* in TESTS_BEFORE, they count from the first start of this command */
     uint8_t node;              /* NODE_NONE: beside the clients */
-    uint8_t phase;             /* enum test_phase, at its start */
-    uint8_t end;               /* enum test_end */
-    uint8_t status;            /* of an exit; 128 + N after signal N */
+    enum test_phase phase;     /* at its start */
+    enum test_end end;
+    uint8_t status; /* of an exit; 128 + N after signal N */
     bool tolerates_faults;
     bool is_driver;        /* or a suite */
     bool is_final_check;   /* a `finally` or an `eventually` */
@@ -35,7 +35,7 @@ struct test_execution { /* one execution of a command; its texts are interned, o
     const char *skipped;   /* if it passed: a test that it skipped, but did not skip before the faults; or NULL */
 };
 
-enum test_failure_kind {
+enum test_failure_kind : uint8_t {
     TEST_HAS_REASON,
     TEST_MAY_LACK_REASON,  /* the message may be the same for any failure, as a command's last line often is */
     TEST_LOG_ENTRY,        /* one of several lines that the test logged; any of them may be the reason */
@@ -46,7 +46,7 @@ struct test_failure {   /* a failed attempt of a test; its texts are interned */
     uint32_t execution; /* its index */
     uint32_t test;      /* NO_STRING if the command names no tests */
     uint32_t message;
-    uint8_t kind; /* enum test_failure_kind */
+    enum test_failure_kind kind;
 };
 
 struct test_events {

@@ -137,8 +137,8 @@ struct node_status {
     bool completed;  /* it was a job, and has ended for good; it counts as up */
     bool recovering; /* as in struct probe */
     bool opaque;     /* a third-party node: harrow knows only what `seen` says, and no hash of its state */
-    uint8_t role;    /* enum role */
-    uint8_t leader;  /* the leader according to this node, or NODE_NONE */
+    enum role role;
+    uint8_t leader; /* the leader according to this node, or NODE_NONE */
     uint64_t term, commit_index, applied_index, last_index, state_hash;
     uint64_t snapshot_bytes;   /* of a snapshot that is still arriving; only the simulator knows it */
     struct observation seen;   /* only if `opaque`; bundled nodes report each change, and form one group */
@@ -185,7 +185,7 @@ struct trace_note { /* one line of the trace as data */
     uint64_t message;       /* the number of the message (STEP, SEND; 0 for other inputs) or operation (ENDED) */
     const char *text;       /* for TRACED_STATE: the protocol's word for a term, as a static string */
     struct frame_fate fate; /* for TRACED_SEND: what the network does with the message */
-    uint8_t role;           /* for TRACED_STATE: the node's role */
+    enum role role;         /* for TRACED_STATE: the node's role */
     uint64_t term, last_index, durable_index, commit_index;
     enum trace_step { TRACE_STEP_OTHER, TRACE_STEP_BOOT, TRACE_STEP_SYNCED } step; /* STEP: the kind of input */
     const struct effect *effect; /* of an effect that the protocol asked for */
@@ -520,4 +520,4 @@ static inline void world_no_effect(const struct world *w, uint8_t node, const ch
 /* Creates the deterministic simulator (sim/). Returns NULL with e set for an unknown target or mutant. sim_reset
  * prepares it for another run, with the same results as a new one, but faster. */
 struct world *sim_new(const struct world_config *c, struct world_caller caller, struct error *e);
-int sim_reset(struct world *w, const struct world_config *c, struct error *e);
+[[nodiscard]] int sim_reset(struct world *w, const struct world_config *c, struct error *e);

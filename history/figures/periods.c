@@ -73,7 +73,7 @@ static void append_roles(char title[BLOCK_TITLE_BYTES], uint32_t hit, uint32_t l
 
 /* "kill, leader", "pause, 2 followers", "kill, db", "delay, all nodes". A single fault also names its nodes. */
 static void name_fault(const struct work *w, const struct fault_record *f, uint32_t leaders, struct disturbance *d) {
-    const char *kind = history_text(w->in->history, f->name), *number = strstr(kind, " #"); /* of a timeline */
+    const char *kind = history_text(w->in->history, f->name);
     uint32_t hit = nodes_hit(f, MIN(w->in->nodes + w->in->spares, NODES_MAX));
     uint32_t first = hit ? (uint32_t)__builtin_ctz(hit) : 0, group = node_siblings(first);
     if (hit & ~group) group = UINT32_MAX;
@@ -81,10 +81,11 @@ static void name_fault(const struct work *w, const struct fault_record *f, uint3
     bool hits_all = hit && !(group & first_nodes(w->in->nodes) & ~hit);
     bool has_roles = hit && !hits_all && mask_count(leaders & group) == 1;
 
-    snprintf(d->name, sizeof d->name, "%.*s", number ? (int)(number - kind) : (int)MEASURE_NAME_BYTES, kind);
-    if (*service || hits_all || mask_count(hit) > 1) string_append(d->name, sizeof d->name, ",");
+    snprintf(d->name, sizeof d->name, "%.*s", (int)fault_name_size(kind), kind);
+    bool has_comma = *service || hits_all || mask_count(hit) > 1;
+    if (has_comma) string_append(d->name, sizeof d->name, ",");
     if (*service) string_append(d->name, sizeof d->name, " %s", service);
-    snprintf(d->title, sizeof d->title, "%.90s%s", d->name, strchr(d->name, ',') ? "" : ",");
+    snprintf(d->title, sizeof d->title, "%.90s%s", d->name, has_comma ? "" : ",");
     if (hits_all && !*service) string_append(d->name, sizeof d->name, " all nodes");
     if (!hits_all && mask_count(hit) > 1) string_append(d->name, sizeof d->name, " %u nodes", mask_count(hit));
 

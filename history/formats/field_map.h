@@ -58,7 +58,7 @@ struct field_map {
 };
 
 /* Adds the rules of "[OPERATION.]NAME=SOURCE[,SOURCE...]". After -1, the map is unchanged. */
-int field_map_add(struct field_map *m, const char *text, struct error *e);
+[[nodiscard]] int field_map_add(struct field_map *m, const char *text, struct error *e);
 bool field_map_has(const struct field_map *m, enum field_role role);
 bool field_map_says(const struct field_map *m, enum field_role role, const char *source);
 bool field_map_names(const struct field_map *m, enum field_role role); /* it has the role, and not as FIELD_NONE */

@@ -45,10 +45,10 @@ struct import_result {
 
 /* These replace the contents of h. FORMAT_GUESS detects the format from the first bytes. `name` is for messages, and
  * `result` may be NULL. After -1, h may only be cleared or freed. */
-int history_import(struct bytes text, const char *name, enum history_format format, struct history *h,
-                   struct import_result *result, struct error *e);
-int history_import_file(const char *path, enum history_format format, struct history *h, struct import_result *result,
-                        struct error *e);
+[[nodiscard]] int history_import(struct bytes text, const char *name, enum history_format format, struct history *h,
+                                 struct import_result *result, struct error *e);
+[[nodiscard]] int history_import_file(const char *path, enum history_format format, struct history *h,
+                                      struct import_result *result, struct error *e);
 
 /* What the values of a file are read for. */
 enum import_purpose {
@@ -79,8 +79,8 @@ void history_file_free(struct history_file *f);                            /* f 
 void history_file_add(struct history_file *f, const char *path);
 /* Returns the name of the file that has this line of the last import, and changes *line to its number there. */
 const char *history_file_locate(const struct history_file *f, uint64_t *line);
-int history_file_import(struct history_file *f, const struct import_options *o, struct history *h,
-                        struct import_result *result, struct error *e);
+[[nodiscard]] int history_file_import(struct history_file *f, const struct import_options *o, struct history *h,
+                                      struct import_result *result, struct error *e);
 /* Sets texts[i] to the beginning of the record that starts in lines[i], or to NULL if the file cannot be read again.
  * The lines must ascend. The caller frees the texts. */
 void history_file_quote(struct history_file *f, const uint32_t *lines, size_t count, char **texts);
@@ -89,13 +89,14 @@ bool history_is_etcd_report(const char *folder);
 
 /* Writes JSON lines or EDN. Returns -1 for other formats and on write errors. Importing the output for a user
  * gives an equal history, though ids of strings and custom functions may differ. */
-int history_export(const struct history *h, enum history_format format, FILE *out, struct error *e);
+[[nodiscard]] int history_export(const struct history *h, enum history_format format, FILE *out, struct error *e);
 /* The same, but the file begins with an event for each of these models (origin.h). They may be NULL. */
 struct run_models;
-int history_export_with_models(const struct history *h, const struct run_models *models, enum history_format format,
-                               FILE *out, struct error *e);
+[[nodiscard]] int history_export_with_models(const struct history *h, const struct run_models *models,
+                                             enum history_format format, FILE *out, struct error *e);
 /* Writes JSON lines in which each read of a growing list has only the new elements. */
-int history_export_short(const struct history *h, const struct run_models *models, FILE *out, struct error *e);
+[[nodiscard]] int history_export_short(const struct history *h, const struct run_models *models, FILE *out,
+                                       struct error *e);
 
 const char *history_format_name(enum history_format format);             /* "guess" for FORMAT_GUESS */
 bool history_format_find(const char *name, enum history_format *format); /* false if there is no such format */

@@ -38,12 +38,13 @@ struct text {
 };
 
 struct text text_in_memory(struct bytes text, const char *name);
-int text_start(struct text *t, struct error *e); /* reads the first piece, unpacks and decodes if need be */
+[[nodiscard]] int text_start(struct text *t,
+                             struct error *e); /* reads the first piece, unpacks and decodes if need be */
 void text_free(struct text *t);
 /* Reads more text. Returns 1, 0 at the end of the file, or -1 with e set. */
-int text_more(struct text *t, struct error *e);
+[[nodiscard]] int text_more(struct text *t, struct error *e);
 /* Reads the next line without its newline; *ended says whether it had one. Returns like text_more. */
-int text_line(struct text *t, struct bytes *line, bool *ended, struct error *e);
+[[nodiscard]] int text_line(struct text *t, struct bytes *line, bool *ended, struct error *e);
 bool text_is_blank(struct bytes text);
 uint64_t text_newlines(const uint8_t *from, const uint8_t *to);
 /* Recognises the comments of all formats: "# recorded by hand" or a Markdown fence, but not "#jepsen.history.Op{". */
@@ -53,21 +54,23 @@ bool text_is_event(struct bytes line); /* 3 :invoke :write 4, as in Jepsen's his
 void text_reserve(const struct text *t, struct history *h);
 
 /* Moves on to the next file of the history, after `lines` lines in all. Returns like text_more. */
-int text_next_file(struct text *t, uint64_t lines, struct error *e);
-int text_error(const struct text *t, uint64_t line, const char *why, struct error *e); /* adds the file and the line */
+[[nodiscard]] int text_next_file(struct text *t, uint64_t lines, struct error *e);
+[[nodiscard]] int text_error(const struct text *t, uint64_t line, const char *why,
+                             struct error *e); /* adds the file and the line */
 void text_skip_title(struct text *t);
 /* Adds caveats on what was ignored at the beginning and the end of this file. */
 void text_note_ignored(const struct text *t, bool is_cut_short, struct history *h);
 
 /* Detects the format, and calls its reader. */
-int import_text(struct text *t, const struct import_options *o, struct history *h, struct import_result *result,
-                struct error *e);
+[[nodiscard]] int import_text(struct text *t, const struct import_options *o, struct history *h,
+                              struct import_result *result, struct error *e);
 /* The readers of JSON lines and of all other formats. They clear h, and fill `result` except for its format. */
-int jsonl_read(struct text *t, const struct import_options *o, struct history *h, struct import_result *result,
-               struct error *e);
-int edn_read(struct text *t, const struct import_options *o, struct history *h, struct import_result *result,
-             struct error *e);
-int etcd_report_read(const char *folder, struct history *h, struct import_result *result, struct error *e);
+[[nodiscard]] int jsonl_read(struct text *t, const struct import_options *o, struct history *h,
+                             struct import_result *result, struct error *e);
+[[nodiscard]] int edn_read(struct text *t, const struct import_options *o, struct history *h,
+                           struct import_result *result, struct error *e);
+[[nodiscard]] int etcd_report_read(const char *folder, struct history *h, struct import_result *result,
+                                   struct error *e);
 
 enum event_type { EVENT_INVOKE, EVENT_OK, EVENT_FAIL, EVENT_INFO };
 
@@ -165,7 +168,7 @@ struct rewriter *rewriter_new(struct events *ev, const struct import_options *o,
                               void *importer);
 bool rewriter_take(struct rewriter *w, struct events *ev, struct bytes raw);
 /* Call it after the last record. w may be NULL, here and below. */
-int rewriter_finish(struct rewriter *w, struct events *ev, const struct text *t, struct error *e);
+[[nodiscard]] int rewriter_finish(struct rewriter *w, struct events *ev, const struct text *t, struct error *e);
 void rewriter_end_list(struct rewriter *w); /* call it after each file */
 void rewriter_free(struct rewriter *w);
 
@@ -342,7 +345,8 @@ static inline bool line_is_record(const struct events *ev, const struct line *l)
  * value is a number or a list. */
 bool line_looks_like_operation(const struct line *l, struct bytes f, bool has_data);
 bool records_add(struct events *ev, const struct line *l);
-int records_import(struct events *ev, const struct text *t, struct error *e); /* call it before events_finish */
+[[nodiscard]] int records_import(struct events *ev, const struct text *t,
+                                 struct error *e); /* call it before events_finish */
 
 /* Points the scanner at a field, whose syntax is already checked. Returns false if it is absent or null. */
 bool line_at(struct events *ev, const struct line *l, uint32_t field);
@@ -408,4 +412,5 @@ struct edn_importer {
 bool edn_understand(struct edn_importer *in); /* adds `line` to the history */
 
 /* Reads one event per line (porcupine.c). */
-int edn_read_lines(struct edn_importer *in, struct text *t, struct import_result *result, struct error *e);
+[[nodiscard]] int edn_read_lines(struct edn_importer *in, struct text *t, struct import_result *result,
+                                 struct error *e);

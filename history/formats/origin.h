@@ -10,7 +10,7 @@
 struct op_origin {
     uint32_t line, end_line;     /* of the invocation and the completion; equal for a record, and 0 if there is none */
     uint32_t record, end_record; /* their texts, as intern ids, if the import kept them; otherwise NO_STRING */
-    uint8_t status;              /* enum op_status, as it was recorded */
+    enum op_status status;       /* as it was recorded */
     bool has_argument;           /* the invocation has the field `value`, even if that is null */
     bool got_default_amount;     /* an increment without a value counts 1 */
     bool got_argument_late;      /* only the completion had it */

@@ -65,15 +65,15 @@ struct rundb {
 
 /* Sets e to SQLite's last error, with advice, and returns -1. `action` starts the message: "reading a history". */
 int rundb_fail(const struct rundb *s, struct error *e, const char *action);
-int rundb_sql(struct rundb *s, const char *sql, const char *action, struct error *e);
-int rundb_set_version(struct rundb *s, const char *action, struct error *e);
+[[nodiscard]] int rundb_sql(struct rundb *s, const char *sql, const char *action, struct error *e);
+[[nodiscard]] int rundb_set_version(struct rundb *s, const char *action, struct error *e);
 /* rundb_end_transaction commits if rc is 0, and otherwise rolls back. It returns rc, or -1 if the commit fails. */
-int rundb_begin_transaction(struct rundb *s, const char *action, struct error *e);
-int rundb_end_transaction(struct rundb *s, int rc, const char *action, struct error *e);
+[[nodiscard]] int rundb_begin_transaction(struct rundb *s, const char *action, struct error *e);
+[[nodiscard]] int rundb_end_transaction(struct rundb *s, int rc, const char *action, struct error *e);
 
 /* The process that writes a run holds a lock on it until it finishes the run or exits. */
 bool writer_is_alive(struct rundb *s, uint64_t run_id);
-int writer_lock(struct rundb *s, uint64_t run_id, struct error *e);
+[[nodiscard]] int writer_lock(struct rundb *s, uint64_t run_id, struct error *e);
 void writer_unlock(struct rundb *s, uint64_t run_id);
 
 /* Formats for the start of a stored result that reuses the elements of an earlier list (see schema_internal.h). */

@@ -5,4 +5,4 @@
 
 /* Copies the runs of the store `dir`, with their folders, and leaves that store as it is. Each id gets the suffix,
  * because two stores may have chosen the same one. A copy replaces an earlier copy. */
-int rundb_import(struct rundb *s, const char *dir, const char *suffix, struct error *e);
+[[nodiscard]] int rundb_import(struct rundb *s, const char *dir, const char *suffix, struct error *e);

@@ -7,8 +7,8 @@
 #include "history/rundb/rundb.h"
 
 /* Adds points to a run that is not finished yet, in one transaction. */
-int rundb_add_metrics(struct rundb *s, const char *run, const struct metric_point *points, size_t count,
-                      struct error *e);
+[[nodiscard]] int rundb_add_metrics(struct rundb *s, const char *run, const struct metric_point *points, size_t count,
+                                    struct error *e);
 
 /* Returns {"points": [[series, node from 1, seconds, value or false], ...]} for a period, sorted by these columns. If
  * there are more than about points_max, it keeps the highest value of each "width" seconds. Returns NULL if the run has

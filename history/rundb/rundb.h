@@ -39,35 +39,40 @@ struct check_row {
 /* Opens the database; a writer creates the folder and the file if needed. Returns NULL and sets e on failure. */
 struct rundb *rundb_open(const char *dir, bool read_only, struct error *e);
 /* rundb_export writes RUNDB_RUN_FILE. rundb_open_folder opens it for reading, wherever the folder is by then. */
-int rundb_export(const struct rundb *s, const char *run, struct error *e);
+[[nodiscard]] int rundb_export(const struct rundb *s, const char *run, struct error *e);
 struct rundb *rundb_open_folder(const char *folder, struct error *e);
 void rundb_close(struct rundb *s);
 const char *rundb_folder(const struct rundb *s); /* DIR */
-int rundb_run_folder(const struct rundb *s, const char *run, char *path, size_t path_size, struct error *e);
+[[nodiscard]] int rundb_run_folder(const struct rundb *s, const char *run, char *path, size_t path_size,
+                                   struct error *e);
 
-int rundb_begin(struct rundb *s, const struct run_info *run, struct error *e);
+[[nodiscard]] int rundb_begin(struct rundb *s, const struct run_info *run, struct error *e);
 /* Saves what was added or completed in h since the last call. Call it every second or every few thousand operations; it
  * is cheap if nothing changed. After -1 (disk full, I/O error) the run must report the error and be "unknown", unless a
  * later call succeeds and so writes the missing rows. */
-int rundb_progress(struct rundb *s, const char *run, const struct history *h, struct error *e);
+[[nodiscard]] int rundb_progress(struct rundb *s, const char *run, const struct history *h, struct error *e);
 struct op_size {                    /* the mean size of an operation */
     uint64_t text_bytes, row_bytes; /* of its key, argument, result and error; of its row in the file */
 };
 struct op_size rundb_op_size(const struct rundb *s); /* of those that this handle has saved */
 /* Saves the rest of the history, the run's row and its checks in one transaction. If h is NULL, the saved history is
  * left as it is. */
-int rundb_finish(struct rundb *s, const struct run_info *run, const struct history *h, const struct check_row *checks,
-                 size_t checks_count, struct error *e);
+[[nodiscard]] int rundb_finish(struct rundb *s, const struct run_info *run, const struct history *h,
+                               const struct check_row *checks, size_t checks_count, struct error *e);
 
 /* These functions read runs. `run` is an id, a unique prefix of an id, or "last". The caller frees the results; after
  * an error, only the history needs freeing. rundb_load clears `out`, and may renumber strings and custom functions. */
-int rundb_find(struct rundb *s, const char *run, struct run_info *out, struct error *e);
-int rundb_load(struct rundb *s, const char *run, struct history *out, struct error *e);
-int rundb_checks(struct rundb *s, const char *run, struct check_row **out, size_t *count, struct error *e);
-int rundb_list(struct rundb *s, struct run_info **out, size_t *count, struct error *e); /* lists the newest run first */
-int rundb_remove(struct rundb *s, const char *run, struct error *e); /* takes a full id; also removes the folder */
-int rundb_remove_folder(const char *dir, const char *run, struct error *e);
-int rundb_compact(struct rundb *s, struct error *e); /* frees the space of removed runs; writers have to wait */
+[[nodiscard]] int rundb_find(struct rundb *s, const char *run, struct run_info *out, struct error *e);
+[[nodiscard]] int rundb_load(struct rundb *s, const char *run, struct history *out, struct error *e);
+[[nodiscard]] int rundb_checks(struct rundb *s, const char *run, struct check_row **out, size_t *count,
+                               struct error *e);
+[[nodiscard]] int rundb_list(struct rundb *s, struct run_info **out, size_t *count,
+                             struct error *e); /* lists the newest run first */
+[[nodiscard]] int rundb_remove(struct rundb *s, const char *run,
+                               struct error *e); /* takes a full id; also removes the folder */
+[[nodiscard]] int rundb_remove_folder(const char *dir, const char *run, struct error *e);
+[[nodiscard]] int rundb_compact(struct rundb *s,
+                                struct error *e); /* frees the space of removed runs; writers have to wait */
 /* Gives the nodes the names that they had in this run; see base/cluster/node_names.h. */
 void run_info_name_nodes(const struct run_info *r);
 void run_info_free(struct run_info *r);

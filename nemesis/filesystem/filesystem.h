@@ -77,16 +77,16 @@ void filesystem_power_off(struct filesystem *f);
 bool filesystem_is_off(struct filesystem *f);
 /* Applies the power loss to unsynced changes, drops the page cache, and restores power. All processes with open files
  * there must be dead. */
-int filesystem_power_loss(struct filesystem *f, struct disk_crash fate, struct error *e);
+[[nodiscard]] int filesystem_power_loss(struct filesystem *f, struct disk_crash fate, struct error *e);
 /* Flips a bit in one file that matches the pattern, or truncates it, and adds it to filesystem_losses. Call it right
  * after a power loss. Returns 0, or 1 if no such file has data, or -1 with e set. */
-int filesystem_damage(struct filesystem *f, struct disk_crash how, const char *pattern, struct error *e);
+[[nodiscard]] int filesystem_damage(struct filesystem *f, struct disk_crash how, const char *pattern, struct error *e);
 /* Gives `f` the backup image of another disk, which must have one. */
-int filesystem_copy_image(struct filesystem *f, const struct filesystem *from, struct error *e);
+[[nodiscard]] int filesystem_copy_image(struct filesystem *f, const struct filesystem *from, struct error *e);
 /* Gives `f`, which has just been erased, the files of a disk whose programs are all stopped. */
-int filesystem_copy(struct filesystem *f, struct filesystem *from, struct error *e);
+[[nodiscard]] int filesystem_copy(struct filesystem *f, struct filesystem *from, struct error *e);
 /* Like filesystem_power_loss, but removes all files. */
-int filesystem_erase(struct filesystem *f, struct error *e);
+[[nodiscard]] int filesystem_erase(struct filesystem *f, struct error *e);
 
 struct file_loss { /* what a power loss did to one file or folder */
     char *path;    /* relative to the mount point */

@@ -192,7 +192,7 @@ int filesystem_record_error(struct filesystem *f, int error);
 uint64_t space_reserved(struct filesystem *f, ino_t number);
 void space_set_reserved(struct filesystem *f, ino_t number, uint64_t bytes);
 uint64_t space_left(struct filesystem *f, uint64_t capacity_bytes); /* UINT64_MAX if that is 0 */
-int session_open(struct filesystem *f, struct error *e);
+[[nodiscard]] int session_open(struct filesystem *f, struct error *e);
 void session_close(struct filesystem *f); /* works even if processes have open files */
 
 /* conditions.c */

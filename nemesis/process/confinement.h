@@ -62,10 +62,11 @@ struct confinement *confinement_new(const struct confinement_options *o, struct 
 /* Kills all programs. The caller must have reaped those that it forked. Accepts NULL. */
 void confinement_free(struct confinement *c);
 /* Like confinement_free, but starts anew: /tmp and shared memory are empty, and process ids begin at 2. */
-int confinement_reboot(struct confinement *c, struct error *e);
+[[nodiscard]] int confinement_reboot(struct confinement *c, struct error *e);
 uint32_t confinement_reboots(const struct confinement *c);
 const char *confinement_hosts(const struct confinement *c);
-int confinement_set_hosts(struct confinement *c, const char *hosts, struct error *e); /* rewrites /etc/hosts */
+[[nodiscard]] int confinement_set_hosts(struct confinement *c, const char *hosts,
+                                        struct error *e); /* rewrites /etc/hosts */
 
 /* Each container of a pod has a confinement. Number 0 is the node's own, `c`, which frees the others. They have its
  * network, and get its host name and /etc/hosts at each boot. One that was just added boots with its first view. */
@@ -82,7 +83,7 @@ struct user_groups confinement_groups(const struct confinement *c);             
 /* Returns whether programs start as root in a container, so that they need users.h. Accepts NULL. */
 bool confinement_emulates_users(const struct confinement *c);
 /* Reboots with this view, which must last as long as it is in use. NULL stands for the machine's files. */
-int confinement_use_view(struct confinement *c, const struct confinement_view *view, struct error *e);
+[[nodiscard]] int confinement_use_view(struct confinement *c, const struct confinement_view *view, struct error *e);
 const struct confinement_view *confinement_view(const struct confinement *c);
 /* Returns whether a path is the target of one of the view's mounts, or lies below it. */
 bool confinement_is_mounted(const struct confinement *c, const char *path);

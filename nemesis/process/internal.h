@@ -128,4 +128,4 @@ struct process {
 };
 
 /* clock_patch.c: installs the clock stub in a process that is stopped at exec. Returns 0, or -1 with e set. */
-int clock_patch(const struct process *p, pid_t pid, struct error *e);
+[[nodiscard]] int clock_patch(const struct process *p, pid_t pid, struct error *e);

@@ -93,7 +93,7 @@ void process_look_for_crashes(struct process *p);
 bool process_take_crash(struct process *p, struct process_crash *out); /* returns each one once; it has no frames */
 
 /* Sets the offset and drift of the clocks of all processes; needs patch_clock. Returns 0, or -1 with e set. */
-int process_clock(struct process *p, struct clock_condition c, struct error *e);
+[[nodiscard]] int process_clock(struct process *p, struct clock_condition c, struct error *e);
 /* A child whose fork is under way during process_clock may keep the old parameters. Call this now and then. */
 void process_clock_refresh(struct process *p);
 /* Computes what the wall and monotonic clocks read now. Returns -1 unless the processes have these parameters. */

@@ -37,23 +37,24 @@ struct network_options {
     bool has_multicast; /* a socket can send to a group or broadcast, and join a group, without naming an interface */
 };
 /* Builds the network. Call it after namespaces_enter, or as root. The calling thread keeps its network namespace. */
-int network_make(struct network *n, const struct network_options *o, struct error *e);
+[[nodiscard]] int network_make(struct network *n, const struct network_options *o, struct error *e);
 void network_free(struct network *n);
 /* Moves the calling thread into a network namespace. */
-int network_enter(int namespace_fd, struct error *e);
+[[nodiscard]] int network_enter(int namespace_fd, struct error *e);
 /* Gives all endpoints the addresses, neighbours and routes that follow from a change of the address table. */
-int network_update(struct network *n, struct error *e);
+[[nodiscard]] int network_update(struct network *n, struct error *e);
 /* Gives `twin` the addresses of `original` in place of its own. The others still send to the original's MAC address. */
-int network_share_address(struct network *n, uint8_t twin, uint8_t original, struct error *e);
+[[nodiscard]] int network_share_address(struct network *n, uint8_t twin, uint8_t original, struct error *e);
 /* Destroys all TCP sockets of an endpoint, as a restart of its machine would. Returns false if Linux cannot. */
 bool network_forget_connections(const struct network *n, uint32_t endpoint);
 struct sockaddr_in network_address(const struct network *n, uint32_t endpoint, uint16_t port);
 /* Returns a socket bound to the endpoint's address; port 0 means any. Moves the calling thread into the fabric. */
-int network_socket(const struct network *n, uint32_t endpoint, int type, uint16_t port, struct error *e);
+[[nodiscard]] int network_socket(const struct network *n, uint32_t endpoint, int type, uint16_t port, struct error *e);
 /* Connects the endpoints with a switch, and fills in o->ports. Moves the calling thread into the fabric. */
 struct net_switch *network_switch(const struct network *n, struct switch_options *o, struct error *e);
 /* Creates the confinement of an endpoint, in which the names of all nodes resolve. The first `nodes` endpoints are
  * named by `names` or else n1, n2 and so on, and the others "client". On failure, returns NULL and sets e. */
 struct confinement *network_confine(const struct network *n, uint32_t nodes, uint32_t endpoint, struct error *e);
 /* With routes, a node's /etc/hosts has its own address. Call this after the node has moved. */
-int network_update_hosts_file(const struct host_names *names, uint8_t node, struct confinement *c, struct error *e);
+[[nodiscard]] int network_update_hosts_file(const struct host_names *names, uint8_t node, struct confinement *c,
+                                            struct error *e);

@@ -208,7 +208,7 @@ void lateness_open_window(struct net_switch *s);                                
 void lateness_close_window(struct net_switch *s);                                /* reads the kernel's drop counters */
 
 /* pcap_files.c */
-int capture_open(struct net_switch *s, struct error *e);
+[[nodiscard]] int capture_open(struct net_switch *s, struct error *e);
 void capture_frame(struct net_switch *s, uint8_t endpoint, struct bytes frame, uint64_t wall_ns);
 void capture_flush(struct net_switch *s);
 void capture_close(struct net_switch *s);

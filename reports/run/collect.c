@@ -318,7 +318,7 @@ static json_t *run_json(const struct report_input *in) {
         {"command", in->replay_command},
     };
     json_t *run = json_pack("{sf sf sI sb}", "wall_seconds", r->wall_seconds, "seconds", r->virtual_seconds, "events",
-                            (json_int_t)r->events, "real_time", world_is_real_time(r->world));
+                            (json_int_t)r->events, "real_time", world_is_real_time(world_named(r->world)));
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         put(run, texts[i][0], raw_text(text_or(texts[i][1], NULL)));
     return run;

@@ -9,9 +9,8 @@ static const char *const nouns[][2] = {
     {"isolate", "isolation"}, {"power loss", "power loss"}, {"power", "power loss"},
 };
 
-/* A timeline appends " #3" to the names of its faults. */
 static const char *noun_of(const char *name) {
-    size_t size = strstr(name, " #") ? (size_t)(strstr(name, " #") - name) : strlen(name);
+    size_t size = fault_name_size(name);
     for (size_t i = 0; i < sizeof nouns / sizeof *nouns; i++)
         if (strlen(nouns[i][0]) == size && strncmp(name, nouns[i][0], size) == 0) return nouns[i][1];
     return NULL;

@@ -70,13 +70,9 @@ static const char *group_text(struct group g, bool cuts, uint32_t nodes) {
     return is_alone ? text_printf("%s cut off", senders) : text_printf("%s cut off from %s", senders, receivers);
 }
 
-/* A timeline appends " #3" to the names of its faults. */
 static const char *verb_of(const char *name) {
-    for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++) {
-        size_t size = strlen(verbs[i][0]);
-        if (strncmp(name, verbs[i][0], size) == 0 && (!name[size] || strncmp(name + size, " #", 2) == 0))
-            return verbs[i][1];
-    }
+    for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++)
+        if (bytes_equal(bytes_of(name, fault_name_size(name)), bytes_str(verbs[i][0]))) return verbs[i][1];
     return NULL;
 }
 

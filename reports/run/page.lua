@@ -96,8 +96,8 @@ end
 -- What a reader must know before trusting the figures.
 local function warnings(data)
   local notes = list.filter(data.notes, function(note) return type(note) == "string" end)
-  local worthless = data.latency.worthless -- runs of earlier releases lack this note
-  if worthless and not table.concat(notes):find(worthless, 1, true) then
+  local worthless = data.latency.worthless
+  if worthless and #notes == 0 then -- it is among the notes, but runs of 0.2.0 and earlier have none
     table.insert(notes, "the latencies of this run are worthless: " .. worthless)
   end
   return #notes > 0 and page.section { id = "warnings", class = "unknown",

@@ -46,7 +46,8 @@ struct image_user {
 };
 /* Finds the supplementary groups: those of which /etc/group makes the user a member, and those in `more`, which may be
  * NULL. Stores up to `room` of them, and returns their number, or -1. */
-int image_find_groups(const struct container_image *image, const struct image_user *user, const char *const *more,
-                      uint32_t *out, int room, struct error *e);
+[[nodiscard]] int image_find_groups(const struct container_image *image, const struct image_user *user,
+                                    const char *const *more, uint32_t *out, int room, struct error *e);
 /* `given` is USER or USER:GROUP, each a name or a number; "" is root. Without an image, the names are the machine's. */
-int image_find_user(const struct container_image *image, const char *given, struct image_user *out, struct error *e);
+[[nodiscard]] int image_find_user(const struct container_image *image, const char *given, struct image_user *out,
+                                  struct error *e);

@@ -18,16 +18,16 @@ struct extraction {
     uint64_t special_files;               /* the entries that were left out */
     uint64_t owners, set_ids, attributes; /* the entries that lost these */
 };
-int archive_extract(int fd, int root, enum archive_kind kind, struct extraction *x, struct error *e);
+[[nodiscard]] int archive_extract(int fd, int root, enum archive_kind kind, struct extraction *x, struct error *e);
 
 /* Returns an object with the archive's index.json and manifest.json by these names, or NULL with e set. */
 json_t *archive_read_indexes(int fd, struct error *e);
 
 /* Fills the empty folder `entry` with root/ and config.json. `source` is an archive or a folder. Without a `name`, it
  * must hold only one image. */
-int image_unpack(const char *source, const char *name, const char *entry, struct error *e);
+[[nodiscard]] int image_unpack(const char *source, const char *name, const char *entry, struct error *e);
 /* Sets *out to a new list of the names in `source`. A digest is listed as "@sha256:...". */
-int image_read_names(const char *source, json_t **out, struct error *e);
+[[nodiscard]] int image_read_names(const char *source, json_t **out, struct error *e);
 
 /* Two names are similar if only one has a registry. Engines add or omit their default registry when they save an image,
  * so such names may mean the same image; but they need not. `listed` may be NULL. */

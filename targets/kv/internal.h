@@ -216,7 +216,8 @@ enum kv_rows_use {
     KV_ROWS_TO_HASH,  /* they are not stored either, but count in the hash */
     KV_ROWS_OF_PART,  /* they replace or delete entries, in any order */
 };
-int kv_read_snapshot(struct kv *kv, struct codec *c, enum kv_rows_use use, struct error *e); /* -1 leaves kv empty */
+[[nodiscard]] int kv_read_snapshot(struct kv *kv, struct codec *c, enum kv_rows_use use,
+                                   struct error *e); /* -1 leaves kv empty */
 
 struct kv_primitive_row {
     const char *name;

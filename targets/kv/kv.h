@@ -31,11 +31,11 @@
 /* The number of changes kept for watches, unless they are large. At twice this number, the older half is compacted. */
 #define KV_CHANGES_MAX 4096u
 
-enum kv_value_kind { KV_ABSENT, KV_BYTES, KV_COUNTER, KV_LIST, KV_ROWS /* answers only */ };
+enum kv_value_kind : uint8_t { KV_ABSENT, KV_BYTES, KV_COUNTER, KV_LIST, KV_ROWS /* answers only */ };
 
 /* An argument or result. A list is an array of little-endian int64 in `bytes`. */
 struct kv_value {
-    uint8_t kind;       /* enum kv_value_kind */
+    enum kv_value_kind kind;
     int64_t counter;    /* KV_COUNTER */
     struct bytes bytes; /* KV_BYTES, KV_LIST, KV_ROWS: see kv_row_next */
 };
@@ -85,7 +85,7 @@ static inline bool kv_is_primitive(uint8_t f) {
 static inline bool kv_stands_alone(uint8_t f) {
     return f == KV_COMPACT || (f >= KV_GRANT && f <= KV_EXPIRE);
 }
-enum kv_status {
+enum kv_status : uint8_t {
     KV_OK,
     KV_CAS_MISMATCH, /* the command had no effect at all */
     KV_WRONG_TYPE,   /* no effect */
@@ -131,7 +131,7 @@ static inline bool kv_command_opens_session(const struct kv_command *c) {
 }
 
 struct kv_result {
-    uint8_t status;    /* enum kv_status */
+    enum kv_status status;
     uint8_t failed_at; /* index of the operation that failed */
     uint64_t revision; /* the store's revision after the command */
     uint64_t session;  /* of an opened session */
@@ -269,9 +269,9 @@ void lease_clock_free(struct lease_clock *l);
 size_t kv_refusal(const struct kv *kv, const struct kv_command *c, uint8_t *out, size_t capacity);
 
 uint64_t kv_revision(const struct kv *kv);
-uint64_t kv_hash(const struct kv *kv);                                 /* of keys, values, revisions and sessions */
-void kv_snapshot(const struct kv *kv, struct buffer *out);             /* appends; equal states give equal bytes */
-int kv_restore(struct kv *kv, struct bytes snapshot, struct error *e); /* -1 leaves kv empty */
+uint64_t kv_hash(const struct kv *kv);                     /* of keys, values, revisions and sessions */
+void kv_snapshot(const struct kv *kv, struct buffer *out); /* appends; equal states give equal bytes */
+[[nodiscard]] int kv_restore(struct kv *kv, struct bytes snapshot, struct error *e); /* -1 leaves kv empty */
 bool kv_can_restore(const struct kv *kv, struct bytes snapshot);
 /* kv_hash covers all of a snapshot except the rows of the changes that watches read. It has their running hash, but a
  * snapshot only states that, since compacted rows are part of it. This function hashes those rows. */
@@ -287,7 +287,7 @@ void kv_set_whole_bytes_max(struct kv *kv, uint64_t bytes);
  * restored counts as one of them. */
 uint32_t kv_save(struct kv *kv, struct buffer *out);
 /* Call on an empty store with each needed result of kv_save, oldest first. -1 leaves kv empty. */
-int kv_load(struct kv *kv, struct bytes saved, bool is_last, struct error *e);
+[[nodiscard]] int kv_load(struct kv *kv, struct bytes saved, bool is_last, struct error *e);
 bool kv_saves_parts(const struct kv *kv); /* whether it was large when it was last saved or loaded */
 
 /* An image reads like `prefix` followed by the present kv_snapshot, whatever happens to the store later. The cost of

@@ -18,8 +18,8 @@ bool mutant_is_of(const struct mutant *m, const char *what); /* `what` is a prot
 /* Returns the protocol named in the id, the first protocol for a bug of the store, or NULL. */
 const struct protocol *protocol_of_mutant(const char *id);
 /* Finds a protocol and one of its mutants. If `mutant` is "" or NULL, *m is NULL. Returns -1 for an unknown name. */
-int target_find(const char *protocol, const char *mutant, const struct protocol **p, const struct mutant **m,
-                struct error *e);
+[[nodiscard]] int target_find(const char *protocol, const char *mutant, const struct protocol **p,
+                              const struct mutant **m, struct error *e);
 
 /* The text of each moment that a replica of this protocol can reach, by its number; NULL for the others. */
 void protocol_moments(const struct protocol *p, const char *texts[MOMENTS_MAX]);
@@ -28,10 +28,11 @@ const struct moment *protocol_moment_named(const struct protocol *p, const char 
 #define VARIANT_TEXT_MAX 128
 
 /* Applies one "SETTING=VALUE", which ends at a colon or with the string. Returns -1 if the protocol lacks it. */
-int variant_set(const struct protocol *p, const char *text, uint8_t settings[PROTOCOL_SETTINGS_MAX], struct error *e);
+[[nodiscard]] int variant_set(const struct protocol *p, const char *text, uint8_t settings[PROTOCOL_SETTINGS_MAX],
+                              struct error *e);
 /* Reads the settings after the name in `spec`, and then those that the mutant needs. `m` may be NULL. */
-int variant_parse(const struct protocol *p, const struct mutant *m, const char *spec,
-                  uint8_t settings[PROTOCOL_SETTINGS_MAX], struct error *e);
+[[nodiscard]] int variant_parse(const struct protocol *p, const struct mutant *m, const char *spec,
+                                uint8_t settings[PROTOCOL_SETTINGS_MAX], struct error *e);
 /* Writes the name and the settings that differ from their defaults. Returns `out`. */
 const char *variant_text(const struct protocol *p, const uint8_t settings[PROTOCOL_SETTINGS_MAX],
                          char out[VARIANT_TEXT_MAX]);

@@ -27,8 +27,8 @@ struct disk_file {
 
 /* Creates the folder if needed, and locks its file "lock". Returns -1 and sets e on failure, for example if another
  * process holds the lock. */
-int disk_file_open(struct disk_file *d, const char *path, uv_loop_t *loop,
-                   void (*on_synced)(void *ctx, uint64_t cookie, int status), void *ctx, struct error *e);
+[[nodiscard]] int disk_file_open(struct disk_file *d, const char *path, uv_loop_t *loop,
+                                 void (*on_synced)(void *ctx, uint64_t cookie, int status), void *ctx, struct error *e);
 void disk_file_close(struct disk_file *d);                          /* no sync may be pending */
 bool disk_file_has_room(const struct disk_file *d, uint64_t bytes); /* reserves the space, then releases it */
 

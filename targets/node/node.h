@@ -51,7 +51,7 @@ enum { NODE_STOPPED = 0, NODE_DISK_FAILED = 1, NODE_REFUSED = 2, NODE_ASSERTION 
 /* Runs until SIGTERM, SIGINT, the end of `control`, or a fatal error. Returns the exit status, and sets e unless that
  * is NODE_STOPPED. NODE_REFUSED means that the node could not start, because of its address, its folder or its log,
  * that its peers refuse it, or that it could not join. */
-int node_run(const struct node_options *o, struct error *e);
+[[nodiscard]] int node_run(const struct node_options *o, struct error *e);
 
 /* The id that HELLO carries for a cluster of this name. A client may send 0 instead. */
 uint64_t node_cluster_id(const char *name);

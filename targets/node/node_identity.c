@@ -1,7 +1,7 @@
 /* Decides at the start whether this node may use its data directory, and keeps the directory's file `identity`.
  *
- * The file is one IDENTITY frame. A directory without the file is new, of 0.6.0 or earlier, or a backup from which a new
- * cluster is formed. It gets its identity from the options, once neither its log nor the peers speak against them. */
+ * The file is one IDENTITY frame. A directory without the file is new, of 0.6.0 or earlier, or a backup from which a
+ * new cluster is formed. It gets its identity from the options, once neither its log nor a peer speaks against them. */
 #include <errno.h>
 #include <stdio.h>
 #include <sys/random.h>

@@ -151,7 +151,7 @@ const char *node_trouble(const struct node *n);                    /* why it ser
 void node_status(struct node *n, struct wire_status *out);
 
 /* node_peers.c */
-int peers_open(struct node *n, struct error *e);
+[[nodiscard]] int peers_open(struct node *n, struct error *e);
 void peers_tick(struct node *n);
 /* A callback for struct replica_env. */
 void peers_send(void *node, uint8_t to, uint8_t message_kind, struct bytes message);
@@ -166,12 +166,12 @@ void peers_disconnect(struct peer_link *p); /* closes the outgoing connection */
 void peers_follow_members(struct node *n);
 void peers_send_members(struct node *n);
 void peers_close(struct node *n);
-int listener_open(struct listener *l, struct node *n, const struct sockaddr_in *at, const char *what,
-                  void (*on_accept)(struct node *n, int fd), struct error *e);
+[[nodiscard]] int listener_open(struct listener *l, struct node *n, const struct sockaddr_in *at, const char *what,
+                                void (*on_accept)(struct node *n, int fd), struct error *e);
 void listener_close(struct listener *l);
 
 /* node_clients.c */
-int clients_open(struct node *n, struct error *e);
+[[nodiscard]] int clients_open(struct node *n, struct error *e);
 void clients_tick(struct node *n);         /* closes connections that have not sent HELLO in time */
 void clients_limit_memory(struct node *n); /* closes the largest connections while the total exceeds HELD_BYTES_MAX */
 void clients_respond(void *node, uint64_t request, enum status status, uint8_t leader, struct bytes result,
@@ -185,29 +185,30 @@ void control_send_status(struct node *n, const struct wire_status *s);
 
 /* node_identity.c */
 /* Sets `identity`, `known`, and the incarnation and founders of the config. Writes nothing if it refuses the start. */
-int identity_open(struct node *n, struct error *e);
+[[nodiscard]] int identity_open(struct node *n, struct error *e);
 void identity_record(struct node *n, uint8_t place, uint64_t directory); /* durably; logs a failure */
 
 /* node_introductions.c */
-int peers_ask_before_start(struct node *n, struct error *e); /* fails if their answers forbid the start */
-struct identity introduction_of(const struct node *n);       /* what it shows to its peers */
+[[nodiscard]] int peers_ask_before_start(struct node *n, struct error *e); /* fails if their answers forbid the start */
+struct identity introduction_of(const struct node *n);                     /* what it shows to its peers */
 void introduction_ask(struct channel *c);
 void introduction_send(const struct node *n, struct channel *c);
 bool introduction_read(enum wire_type type, struct bytes payload, struct identity *out);
 /* Takes the answer of the peer `place`. Returns 0 if it matches, 1 if that peer must be refused, and -1 if this node
  * must stop. Sets e in both of these cases. */
-int introduction_judge(struct node *n, uint8_t place, const struct sockaddr_in *at, const struct identity *other,
-                       struct error *e);
-int introduction_judge_caller(struct node *n, const struct identity *other, struct error *e); /* the same */
+[[nodiscard]] int introduction_judge(struct node *n, uint8_t place, const struct sockaddr_in *at,
+                                     const struct identity *other, struct error *e);
+[[nodiscard]] int introduction_judge_caller(struct node *n, const struct identity *other,
+                                            struct error *e);                    /* the same */
 void introduction_forget(struct node *n, uint8_t place);                         /* that peer no longer answers */
 void introduction_compare_options(struct node *n, const struct identity *other); /* logs warnings */
 
 /* node_incarnation.c */
 struct members founders_of_options(const struct node_options *o);
 /* Sets `known`, and the incarnation and founders of the config. Writes nothing; incarnation_complete does that. */
-int incarnation_load(struct node *n, struct error *e);
-int incarnation_complete(struct node *n, struct error *e);
-int incarnation_save(struct node *n, struct error *e);
+[[nodiscard]] int incarnation_load(struct node *n, struct error *e);
+[[nodiscard]] int incarnation_complete(struct node *n, struct error *e);
+[[nodiscard]] int incarnation_save(struct node *n, struct error *e);
 /* Appends the commands that replace this node to the error, if it can be replaced. Returns -1. */
 int advise_replacement(const struct node *n, struct error *e);
 
@@ -235,11 +236,11 @@ struct http_request {
     struct bytes body;
 };
 /* Returns 1 if `text` holds a whole request, 0 if more must come, and -1 with e set if it is invalid. */
-int http_request_parse(const char *text, size_t size, struct http_request *out, struct error *e);
+[[nodiscard]] int http_request_parse(const char *text, size_t size, struct http_request *out, struct error *e);
 /* Parse the bodies of POST /join and POST /leave. An empty body leaves *place as it is. */
-int http_join_parse(struct bytes body, struct sockaddr_in *address, bool *as_learner, struct error *e);
-int http_leave_parse(struct bytes body, uint8_t *place, struct error *e);
-int node_http_open(struct node *n, struct error *e);
+[[nodiscard]] int http_join_parse(struct bytes body, struct sockaddr_in *address, bool *as_learner, struct error *e);
+[[nodiscard]] int http_leave_parse(struct bytes body, uint8_t *place, struct error *e);
+[[nodiscard]] int node_http_open(struct node *n, struct error *e);
 void node_http_tick(struct node *n);
 void node_http_close(struct node *n);
 

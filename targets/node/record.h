@@ -14,7 +14,7 @@
 
 #define RECORD_CHECKPOINT_INPUTS 256
 
-enum record_type {
+enum record_type : uint8_t {
     RECORD_HEADER = 1, /* u16 version, u32 size and name of the protocol; bytes: the mutant's id */
     RECORD_START,      /* input, config; bytes: u32 incarnation, founders, u32 snapshot, quota, segment bytes, u16 0 */
     RECORD_STOP,       /* input */
@@ -33,7 +33,7 @@ enum record_type {
 };
 
 struct record { /* enum record_type lists the fields; "input" means u64 now_ns, u64 effects */
-    uint8_t type;
+    enum record_type type;
     uint8_t node; /* from, to, or the timer's id */
     bool running;
     int32_t status;
@@ -59,8 +59,8 @@ struct replica *recorder_replica(struct recorder *r);
 /* Returns why the recording has stopped (a full disk or the size limit), or NULL. The replica keeps running. */
 const char *recorder_error(const struct recorder *r);
 
-int recorder_start(struct recorder *r, const struct config *c, const struct replica_env *env, uint64_t now_ns,
-                   struct error *e); /* as replica_start */
+[[nodiscard]] int recorder_start(struct recorder *r, const struct config *c, const struct replica_env *env,
+                                 uint64_t now_ns, struct error *e); /* as replica_start */
 /* Takes any other input. RECORD_TURN ends the turn and begins the next, unless there was no input. */
 void recorder_input(struct recorder *r, struct record input);
 
@@ -84,5 +84,5 @@ struct replay_report {
 /* Replays a whole recording. `trace`, if not NULL, gets a line for each input and effect. Returns -1 if the file is not
  * a recording, names an unknown protocol or mutant, or is damaged (e gives the offset). `out` then describes the replay
  * up to that point. */
-int recording_replay(struct bytes file, void (*trace)(void *ctx, const char *line), void *ctx,
-                     struct replay_report *out, struct error *e);
+[[nodiscard]] int recording_replay(struct bytes file, void (*trace)(void *ctx, const char *line), void *ctx,
+                                   struct replay_report *out, struct error *e);

@@ -22,14 +22,14 @@ struct recording { /* a file that is written through a moving memory map */
     uint64_t window_start, window_bytes, offset;
     struct error error; /* why it ended early */
 };
-int recording_create(struct recording *w, const char *path, struct error *e);
+[[nodiscard]] int recording_create(struct recording *w, const char *path, struct error *e);
 void recording_put(struct recording *w, const struct record *r); /* does nothing after a failure */
 void recording_close(struct recording *w);
 
 /* Whether the file begins as a recording does; *offset is then that of the first record. */
 bool recording_begins(struct bytes file, uint64_t *offset);
 /* Returns 1 and advances *offset past the record, 0 at the end, or -1 for a damaged record (e gives its offset). */
-int recording_next(struct bytes file, uint64_t *offset, struct record *out, struct error *e);
+[[nodiscard]] int recording_next(struct bytes file, uint64_t *offset, struct record *out, struct error *e);
 
 /* recorder.c */
 struct disk_answer { /* the result of a disk call */

@@ -44,8 +44,8 @@ void replica_resize(struct replica *r, const struct config *c);
 void replica_free(struct replica *r);
 
 /* Boots from the disk. Copies c and env. Returns -1 and sets e if the log is corrupt or unreadable. */
-int replica_start(struct replica *r, const struct config *c, const struct replica_env *env, uint64_t now_ns,
-                  struct error *e);
+[[nodiscard]] int replica_start(struct replica *r, const struct config *c, const struct replica_env *env,
+                                uint64_t now_ns, struct error *e);
 void replica_stop(struct replica *r); /* as if the process had died: nothing is written */
 bool replica_running(const struct replica *r);
 

@@ -13,8 +13,8 @@ struct snapshot {           /* zero-initialise */
 /* Executes an EFFECT_SNAPSHOT_TAKE. Returns the write number. */
 uint64_t snapshot_take(struct snapshot *s, struct kv *kv, struct wal *wal, const struct effect *take);
 /* Loads the empty store from the disk, and sets `s` to its snapshot. */
-int snapshot_load(struct snapshot *s, struct kv *kv, struct wal *wal, const struct wal_recovered *found,
-                  struct error *e);
+[[nodiscard]] int snapshot_load(struct snapshot *s, struct kv *kv, struct wal *wal, const struct wal_recovered *found,
+                                struct error *e);
 /* These two are for a snapshot whose `data` came from another replica. */
 bool snapshot_is_valid(const struct snapshot *s, const struct kv *kv);
 void snapshot_install(struct snapshot *s, struct kv *kv); /* it must be valid */

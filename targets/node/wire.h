@@ -43,7 +43,9 @@ enum wire_type {
 #define WIRE_VISITOR_IS_NODE 1 /* in the last of these bytes */
 
 struct wire_status { /* encoded in this order */
-    uint8_t node, role, leader;
+    uint8_t node;
+    enum role role;
+    uint8_t leader;
     bool serving;    /* false if the node has stopped serving; `reason` says why */
     bool recovering; /* as in struct probe; shares a byte with `serving` */
     uint64_t term, commit_index, applied_index, last_index, state_hash;
@@ -68,7 +70,8 @@ struct wire_members { /* who a node is, and which members it knows; encoded in t
 
 struct wire_reply {
     uint64_t token;
-    uint8_t status, leader;
+    enum status status;
+    uint8_t leader;
     uint64_t index;
     struct bytes result;
 };

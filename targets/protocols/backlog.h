@@ -24,7 +24,7 @@ struct backlog {
         uint64_t term;
         size_t offset; /* in `payloads` */
         uint32_t size;
-        uint8_t kind;
+        enum entry_kind kind;
     } *items;
     uint32_t count, capacity;
     struct buffer payloads;

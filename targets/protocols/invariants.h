@@ -21,7 +21,8 @@
 
 struct node_seen { /* as of the node's last probe; the role as of its last ROLE effect */
     uint64_t term, last, commit, applied;
-    uint8_t role, leader;
+    enum role role;
+    uint8_t leader;
     uint16_t voting; /* the voters of its configuration, outgoing ones included */
 };
 

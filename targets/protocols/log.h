@@ -7,7 +7,7 @@
 struct log_item {
     uint64_t term, token; /* the protocol may use `token` freely */
     uint32_t offset, size;
-    uint8_t kind;
+    enum entry_kind kind;
 };
 struct log {
     struct log_item *items; /* two rings: the entries, and their payloads */

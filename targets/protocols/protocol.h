@@ -102,7 +102,7 @@ static inline struct members config_founders(const struct config *c) {
     return c->founders.voters || c->incarnation ? c->founders : (struct members){.voters = mask_of_first(c->nodes)};
 }
 
-enum entry_kind {
+enum entry_kind : uint8_t {
     ENTRY_COMMAND,
     ENTRY_NOOP,
     ENTRY_CONFIGURATION, /* as members_write writes it */
@@ -114,7 +114,7 @@ enum entry_kind {
  * records the state of one slot or instance, the last such record wins, and the index is only a position. */
 struct entry {
     uint64_t index, term;
-    uint8_t kind;
+    enum entry_kind kind;
     struct bytes payload;
 };
 
@@ -191,7 +191,7 @@ struct event {
     };
 };
 
-enum effect_kind {
+enum effect_kind : uint8_t {
     EFFECT_APPEND,   /* write: index, term, entry_kind, bytes */
     EFFECT_TRUNCATE, /* write: remove `index` and everything after it */
     EFFECT_META,     /* write: bytes */
@@ -217,7 +217,7 @@ enum effect_kind {
     EFFECT_BACKLOG,
 };
 
-enum status {
+enum status : uint8_t {
     STATUS_OK,
     STATUS_NOT_LEADER,
     STATUS_BUSY,
@@ -228,7 +228,12 @@ enum status {
 };
 #define STATUSES (STATUS_GIVEN_UP + 1)
 struct effect { /* enum effect_kind lists the fields that each kind uses */
-    uint8_t kind, message_kind, entry_kind, to, timer, status, role;
+    enum effect_kind kind;
+    uint8_t message_kind;
+    enum entry_kind entry_kind;
+    uint8_t to, timer;
+    enum status status;
+    enum role role;
     bool last : 1, reset : 1, keeps_offer : 1;
     bool lazy
         : 1; /* APPEND: starts no sync; it is durable with the next write that does, or when a SEND waits for it */
@@ -301,7 +306,8 @@ static inline struct effect *effect_add(struct effects *fx, enum effect_kind kin
 
 /* The numbers that every protocol reports about a replica. They are cheap enough to read after every event. */
 struct probe {
-    uint8_t role, vote, leader;
+    enum role role;
+    uint8_t vote, leader;
     uint64_t term, first_index, last_index, commit_index, applied_index, durable_index;
     /* Commands that this replica has committed since its start, in one round trip and in more. Both are 0 for a
      * protocol without a fast path. */

@@ -104,13 +104,13 @@ enum { INFLIGHT_MAX = 64 }; /* the greatest limits.inflight_max */
 /* A flow decides what to send next to one replica, `m` (Ongaro's thesis, 10.2). It probes until the two logs meet, then
  * keeps several batches in flight, and falls back on the snapshot if the entries are neither in the log nor in the
  * backlog. Chunks are sent with chunk_next(&m->snapshot), and their answers go to chunk_answered. */
-enum flow_state {
+enum flow_state : uint8_t {
     FLOW_PROBE,     /* one batch at a time */
     FLOW_REPLICATE, /* pipelined */
     FLOW_SNAPSHOT,  /* receiving chunks */
 };
 struct flow { /* begins as {.next = log.last + 1}, or wherever the logs are known to meet */
-    uint8_t state;
+    enum flow_state state;
     bool probe_sent;
     uint64_t next;
     uint64_t inflight[INFLIGHT_MAX]; /* the last index of each unanswered batch */

@@ -8,7 +8,7 @@
 
 #include "targets/protocols/log.h"
 
-enum record_type {
+enum record_type : uint8_t {
     RECORD_ACCEPTED, /* the slot's value at a ballot */
     RECORD_PROMISED, /* a promise for one slot, without a value */
     RECORD_FOUND,    /* a value that another acceptor reported; ignored after a restart */
@@ -21,7 +21,8 @@ enum record_type {
 /* In a log entry, the term holds the ballot, and the payload holds the other fields. */
 struct slot_record {
     uint64_t slot, ballot;
-    uint8_t type, kind; /* kind: of the value, enum entry_kind */
+    enum record_type type;
+    enum entry_kind kind;
     struct bytes value;
 };
 bool slot_record_decode(const struct entry *e, struct slot_record *out);

@@ -88,8 +88,8 @@ static void configurations_check_leader(const struct configurations *x, struct o
 
 struct disk_write { /* a write under way */
     uint64_t written;
-    uint8_t kind;                /* EFFECT_APPEND, EFFECT_META, EFFECT_SNAPSHOT_RECEIVE */
-    uint8_t type;                /* enum record_type */
+    uint8_t kind; /* EFFECT_APPEND, EFFECT_META, EFFECT_SNAPSHOT_RECEIVE */
+    enum record_type type;
     uint64_t slot, ballot, hash; /* APPEND; META: ballot; SNAPSHOT_RECEIVE: slot */
 };
 struct slot_seen {                         /* by one node */

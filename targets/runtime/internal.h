@@ -60,6 +60,7 @@ struct third_party_target {
     } *fields, *operations,
         *upkeep; /* all end with a zeroed item; `fields` has only those that are functions or true */
     size_t operations_count, upkeep_count;
+    bool has[TARGET_FIELDS];
     struct services services;
     struct host_names *names; /* NULL without services */
     struct third_party_service service_details[SERVICES_MAX];
@@ -67,7 +68,7 @@ struct third_party_target {
 };
 
 static inline bool names_leaders(const struct third_party_target *t) {
-    return third_party_has(t, "leader") || third_party_has(t, "leaders");
+    return third_party_has(t, TARGET_LEADER) || third_party_has(t, TARGET_LEADERS);
 }
 
 struct route { /* a third_party_route in the making; third_party_abandon reads it while the call runs */
@@ -116,8 +117,8 @@ struct state {
 
 /* state.c. Runs the file and keeps the table that it returns. *s must be zeroed and must not move. cancel_fd may be -1,
  * and stays the caller's. */
-int state_open(struct state *s, const struct third_party_target *t, const struct third_party_cluster *c, int cancel_fd,
-               struct error *e);
+[[nodiscard]] int state_open(struct state *s, const struct third_party_target *t, const struct third_party_cluster *c,
+                             int cancel_fd, struct error *e);
 void state_close(struct state *s);
 /* Gives the new userdata on top of the stack its metatable, and keeps the garbage collector from closing it. */
 void state_hold(lua_State *L, const char *type);
@@ -126,15 +127,15 @@ struct state *state_of(lua_State *L);
 /* Resets the limits and flags for a new call. */
 void state_begin(struct state *s, uint64_t deadline_ns);
 /* Runs `body` under the state's limits, with `arg` as a light userdata. Returns 0, or -1 with Lua's error in e. */
-int state_protect(struct state *s, lua_CFunction body, void *arg, struct error *e);
+[[nodiscard]] int state_protect(struct state *s, lua_CFunction body, void *arg, struct error *e);
 /* The same in a new state, which is closed afterwards. */
-int state_run(const struct third_party_target *t, const struct third_party_cluster *c, const char *io_refusal,
-              lua_CFunction body, void *arg, struct error *e);
+[[nodiscard]] int state_run(const struct third_party_target *t, const struct third_party_cluster *c,
+                            const char *io_refusal, lua_CFunction body, void *arg, struct error *e);
 /* The same in an empty state, which has not run the file. Errors are ignored. */
 void state_run_bare(const struct third_party_target *t, lua_CFunction body, void *arg);
 void state_compile_file(lua_State *L); /* adds the globals to an empty state, and pushes the file's function */
 /* Loads the file again if a node has moved, because it may keep connections and URLs. On failure, closes the state. */
-int state_follow_moves(struct state *s, struct error *e);
+[[nodiscard]] int state_follow_moves(struct state *s, struct error *e);
 /* These push the table that the file returned, the cluster's table, and the table of a node (0-based). */
 void state_push_file(lua_State *L);
 void state_push_cluster(lua_State *L);
@@ -189,9 +190,10 @@ void tasks_read_lines(const struct schema_reader *r, void *tasks);
  * Both reuse the state's scratch memory. */
 struct schema_reader result_reader(lua_State *L, const char *function);
 struct schema_reader argument_reader(lua_State *L, const char *what);
-void target_refuse(lua_State *L, const char *text);                            /* see third_party_refusal */
-void target_warn(lua_State *L, const char *place, const char *text);           /* `place` is "FILE:LINE: " */
-void report_at(lua_State *L, const char *place, const char *text, bool fatal); /* raises an error, or warns */
+bool is_function_or_true(const struct third_party_target *t, const char *field); /* for a name from a scenario */
+void target_refuse(lua_State *L, const char *text);                              /* see third_party_refusal */
+void target_warn(lua_State *L, const char *place, const char *text);             /* `place` is "FILE:LINE: " */
+void report_at(lua_State *L, const char *place, const char *text, bool fatal);   /* raises an error, or warns */
 void report_in_file(const struct schema_reader *r, const char *field, const char *text, bool fatal);
 
 /* field_place.c. Pushes and returns "FILE:LINE: " for a field of the reader's current value, or "FILE: " if the line is
@@ -367,8 +369,9 @@ void leader_query(lua_State *L, struct third_party_node_state *out);
 void members_query(struct state *s, uint32_t node, struct third_party_members *out);
 void digest_query(struct state *s, uint32_t node, struct node_digest *out);
 /* Each tries its function of the file once, and returns 0 if the step is done, or -1 with the reason in e. */
-int step_setup(struct state *s, bool *hopeless, struct error *e); /* sets *hopeless if it must not be tried again */
-int step_started(struct state *s, uint32_t node, struct error *e);
+[[nodiscard]] int step_setup(struct state *s, bool *hopeless,
+                             struct error *e); /* sets *hopeless if it must not be tried again */
+[[nodiscard]] int step_started(struct state *s, uint32_t node, struct error *e);
 
 /* Returns the string on top of the stack as the text of a message. */
 static inline struct error message_on_top(lua_State *L) {

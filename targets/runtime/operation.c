@@ -356,7 +356,7 @@ static int run_operation(lua_State *L) {
     lua_remove(L, -2);
     lua_pushlstring(L, w->call.key, w->call.key_size);
     int arguments = 3;
-    if (third_party_has(w->pool->target, "client")) {
+    if (third_party_has(w->pool->target, TARGET_CLIENT)) {
         value_push(L, &w->call.argument, true);
     } else if (strcmp(w->call.f, "cas") == 0 && w->call.argument.kind == THIRD_PARTY_LIST &&
                w->call.argument.list_size == 2) {
@@ -468,7 +468,7 @@ static int close_connections(lua_State *L) {
 void connections_drop(struct state *s) {
     struct error e;
     state_begin(s, state_now(s) + CLOSE_TIMEOUT_NS);
-    state_protect(s, close_connections, NULL, &e);
+    (void)state_protect(s, close_connections, NULL, &e);
     state_close_dropped(s->L);
 }
 
@@ -502,13 +502,13 @@ bool operation_run(struct slot *sl, struct work *w) {
     }
     if (host_names_are_dynamic(p->cluster.names)) {
         state_begin(&sl->state, state_now(&sl->state) + CLOSE_TIMEOUT_NS);
-        state_protect(&sl->state, close_if_moved, w, &e);
+        (void)state_protect(&sl->state, close_if_moved, w, &e);
     }
     state_begin(&sl->state, w->deadline_ns);
     if (*w->call.traceparent) sl->state.traceparent = w->call.traceparent;
     sl->state.call = &w->call;
     if (w->call.starts_program || w->call.looks_at_program) { /* after an error, the next operation reports it */
-        state_protect(&sl->state, client_program_start, NULL, &e);
+        (void)state_protect(&sl->state, client_program_start, NULL, &e);
         return true;
     }
     if (w->call.change.given) {

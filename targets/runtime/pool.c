@@ -37,7 +37,7 @@ static void queue_completion(struct third_party_pool *p, struct work *w) {
 static bool run_call(struct slot *sl, struct work *w) {
     struct state *s = &sl->state;
     bool reusable = operation_run(sl, w);
-    bool by_node = s->refused && !third_party_has(sl->pool->target, "client"); /* and not by a client program */
+    bool by_node = s->refused && !third_party_has(sl->pool->target, TARGET_CLIENT); /* and not by a client program */
     if (w->status == THIRD_PARTY_FAIL && (w->call.change.given ? s->refused : by_node)) w->status = THIRD_PARTY_REFUSED;
     if (s->io && !s->did_io && !w->call.starts_program && !w->call.looks_at_program && !w->call.preconnects)
         state_wait(s, -1, 0, state_now(s) + CALL_WITHOUT_IO_NS);

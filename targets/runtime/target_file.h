@@ -116,7 +116,13 @@ struct third_party_facts {
 bool third_party_is_assumed(const char *feature); /* a target has it, unless its file lists it in `lacks` */
 struct third_party_facts third_party_facts(const struct third_party_target *t);
 /* Returns whether this field of the target file, such as "leader" or "may_exit", is a function or true. */
-bool third_party_has(const struct third_party_target *t, const char *field);
+enum target_field {
+#define TARGET_FIELD(constant, ...) TARGET_##constant,
+#include "targets/runtime/target_fields.def"
+#undef TARGET_FIELD
+    TARGET_FIELDS
+};
+bool third_party_has(const struct third_party_target *t, enum target_field field); /* it is given, and not false */
 bool third_party_has_operation(const struct third_party_target *t, const char *f);
 /* Returns the mask of the steps of `txn` that `steps` and `lacks` allow, and sets whether the file has `steps`. */
 uint32_t third_party_steps(const struct third_party_target *t, bool *is_declared);
@@ -161,17 +167,19 @@ struct third_party_promises { /* a zeroed struct makes the strongest promises */
 };
 /* Reads the consistency that the system promises with these settings (see third_party_settings). `out` has NODES_MAX
  * items, for clusters of 1, 2, ... nodes. */
-int third_party_promises(const struct third_party_target *t, const char *const *settings,
-                         struct third_party_promises *out, struct error *e);
+[[nodiscard]] int third_party_promises(const struct third_party_target *t, const char *const *settings,
+                                       struct third_party_promises *out, struct error *e);
 
 struct third_party_changed_timeouts {
     char election_timeout[160], heartbeat[160]; /* why the system gets another value than the scenario's, or "" */
 };
-int third_party_changed_timeouts(const struct third_party_target *t, const char *spec, uint64_t election_timeout_ns,
-                                 uint64_t heartbeat_ns, struct third_party_changed_timeouts *out, struct error *e);
+[[nodiscard]] int third_party_changed_timeouts(const struct third_party_target *t, const char *spec,
+                                               uint64_t election_timeout_ns, uint64_t heartbeat_ns,
+                                               struct third_party_changed_timeouts *out, struct error *e);
 /* Sets the election timeout and the heartbeat that the system runs with, if its file has `timeouts`. */
-int third_party_timeouts(const struct third_party_target *t, const char *spec, uint64_t election_timeout_ns,
-                         uint64_t heartbeat_ns, double seconds[2], struct error *e);
+[[nodiscard]] int third_party_timeouts(const struct third_party_target *t, const char *spec,
+                                       uint64_t election_timeout_ns, uint64_t heartbeat_ns, double seconds[2],
+                                       struct error *e);
 
 #define LOG_REPORT_NS (NS_PER_S / 2) /* a program has printed the rest of a report this long after its first line */
 #define LOG_WINDOW_BYTES 4096u       /* what a pattern sees at once; its time can grow with the square of this */
@@ -196,7 +204,7 @@ struct log_matcher;
 struct log_matcher *log_matcher_new(const struct third_party_target *t, struct error *e);
 void log_matcher_free(struct log_matcher *m); /* accepts NULL */
 /* Sets *matches to the mask of the patterns that occur in the line. Returns -1 and sets e if Lua rejects a pattern. */
-int log_matcher_match(struct log_matcher *m, struct bytes line, uint64_t *matches, struct error *e);
+[[nodiscard]] int log_matcher_match(struct log_matcher *m, struct bytes line, uint64_t *matches, struct error *e);
 
 /* How often harrow calls ready() while it returns true. A call may cost a round of consensus or a process. */
 #define READY_INTERVAL_NS_MIN NS_PER_S
@@ -231,7 +239,7 @@ bool third_party_has_pods(const struct third_party_target *t);                  
 /* Returns the mask of the nodes whose new pod starts while the old one terminates. `t` may be NULL. */
 uint32_t third_party_replaced_at_once(const struct third_party_target *t);
 /* Loads the images of the init containers and sidecars that node() returns for a cluster with made-up addresses. */
-int third_party_load_pod_images(const struct third_party_target *t, const char *spec, struct error *e);
+[[nodiscard]] int third_party_load_pod_images(const struct third_party_target *t, const char *spec, struct error *e);
 
 /* What a driver needs of a service, besides its struct service. The target owns all of it. */
 struct third_party_service {
@@ -257,11 +265,12 @@ const struct third_party_service *third_party_service_of(const struct third_part
 
 /* Divides `size` nodes among the file's services or kinds, if it has any. Fails if their number does not fit.
  * Kinds are not among third_party_services, since their nodes form one cluster, with one leader and one majority. */
-int third_party_divide(const struct third_party_target *t, uint32_t size, struct services *out, struct error *e);
+[[nodiscard]] int third_party_divide(const struct third_party_target *t, uint32_t size, struct services *out,
+                                     struct error *e);
 
 /* Returns the field `sizes` with bit N for N nodes, or 0 if any size will do. Here and below, `t` may be NULL. */
 uint32_t third_party_sizes(const struct third_party_target *t);
-int third_party_check_size(const struct third_party_target *t, uint32_t founders, struct error *e);
+[[nodiscard]] int third_party_check_size(const struct third_party_target *t, uint32_t founders, struct error *e);
 
 #define THIRD_PARTY_PROGRAMS_MAX 8 /* named programs of a node */
 #define THIRD_PARTY_NAME_MAX 32    /* bytes of the name of a program or kind, with its NUL */
@@ -282,11 +291,11 @@ struct third_party_command {       /* how to start a node; freed by third_party_
 };
 /* Gets the command of a node (0-based) from the target file, and writes the files that it lists. Existing files are
  * kept, because a system may keep state in its configuration. */
-int third_party_command(struct third_party_target *t, const struct third_party_cluster *c, uint32_t node,
-                        struct third_party_command *out, struct error *e);
+[[nodiscard]] int third_party_command(struct third_party_target *t, const struct third_party_cluster *c, uint32_t node,
+                                      struct third_party_command *out, struct error *e);
 /* The same for the command of the file's `restore`, which turns a copy of another node's disk into this node's data. */
-int third_party_restore_command(struct third_party_target *t, const struct third_party_cluster *c, uint32_t node,
-                                struct third_party_command *out, struct error *e);
+[[nodiscard]] int third_party_restore_command(struct third_party_target *t, const struct third_party_cluster *c,
+                                              uint32_t node, struct third_party_command *out, struct error *e);
 void third_party_command_free(struct third_party_command *c);
 
 struct third_party_outline { /* a node's kind, or "", and its named programs */
@@ -321,12 +330,15 @@ struct third_party_preparation { /* what prepare() returned for a node */
     struct arena memory; /* owns all of it; the caller frees it, even after a failure */
 };
 /* Calls prepare() for a mask of consecutive nodes, whose items of `all` must be zeroed. */
-int third_party_preparations(const struct third_party_target *t, const struct third_party_cluster *c, uint32_t nodes,
-                             struct third_party_preparation all[NODES_MAX], struct error *e);
+[[nodiscard]] int third_party_preparations(const struct third_party_target *t, const struct third_party_cluster *c,
+                                           uint32_t nodes, struct third_party_preparation all[NODES_MAX],
+                                           struct error *e);
 /* The same for one node that joins later. */
-int third_party_joining_preparation(const struct third_party_target *t, const struct third_party_cluster *c,
-                                    uint32_t node, struct third_party_preparation *out, struct error *e);
-int third_party_preparation_write(const struct third_party_preparation *p, const char *disk, struct error *e);
+[[nodiscard]] int third_party_joining_preparation(const struct third_party_target *t,
+                                                  const struct third_party_cluster *c, uint32_t node,
+                                                  struct third_party_preparation *out, struct error *e);
+[[nodiscard]] int third_party_preparation_write(const struct third_party_preparation *p, const char *disk,
+                                                struct error *e);
 
 /* A value of an operation: nil, an integer, a string, a list of values, or other JSON, whose canonical text is in
  * `string`. third_party_submit copies it; a result is valid only during on_done. */
@@ -376,7 +388,8 @@ struct third_party_route {
 struct third_party_node_state { /* the result of polling one node */
     bool ready, known;          /* whether ready() returned true, and whether status() answered */
     bool served;                /* the node was ready at least once since third_party_node_started */
-    uint8_t role, leader;       /* `role` is an enum role; `leader` is a node (0-based) or NODE_NONE */
+    enum role role;
+    uint8_t leader; /* `leader` is a node (0-based) or NODE_NONE */
     uint64_t term, applied_index, last_index;
     struct error error; /* what ready() or status() raised, with file and line, or why the node is not ready */
     bool mistake;       /* the error is a bug in the target file */

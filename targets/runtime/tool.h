@@ -11,8 +11,8 @@ struct tool_process {
     struct buffer *report;
 };
 
-int tool_start(struct tool_process *p, const struct third_party_cluster *c, const struct third_party_tool *tool,
-               struct error *e);
+[[nodiscard]] int tool_start(struct tool_process *p, const struct third_party_cluster *c,
+                             const struct third_party_tool *tool, struct error *e);
 /* If it has exited, reaps it and sets *status to the exit status, or to 128 + the signal. Never waits. */
 bool tool_take_status(struct tool_process *p, int *status);
 void tool_kill(struct tool_process *p); /* with its process group, unless it has been reaped */

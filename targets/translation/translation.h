@@ -9,4 +9,4 @@
 #include "base/base.h"
 
 /* Appends the target file to `out`. It loads the images, which may take minutes. A process translates a path once. */
-int translate_target(const char *path, struct buffer *out, struct error *e);
+[[nodiscard]] int translate_target(const char *path, struct buffer *out, struct error *e);

@@ -62,10 +62,10 @@ enum wal_status {
 enum wal_status wal_open(struct disk *disk, struct wal_options options, struct wal **w, struct wal_recovered *out,
                          struct error *e);
 /* Durably creates an empty log on a disk without one. Otherwise, its first file appears only with the first write. */
-int wal_create(struct disk *disk, struct error *e);
+[[nodiscard]] int wal_create(struct disk *disk, struct error *e);
 /* Reads and checks a snapshot that the recovered one depends on. The one just before it has the age 1. They are read
  * one at a time to save memory. */
-int wal_read_snapshot(struct wal *w, uint32_t age, struct buffer *out, struct error *e);
+[[nodiscard]] int wal_read_snapshot(struct wal *w, uint32_t age, struct buffer *out, struct error *e);
 void wal_recovered_free(struct wal_recovered *r);
 void wal_close(struct wal *w); /* frees memory; writes nothing */
 

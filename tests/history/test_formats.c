@@ -588,7 +588,7 @@ static void the_format_is_detected_from_the_start_of_a_file(void **state) {
         struct import_result result;
         struct history *h = history_new();
         struct error e;
-        history_import(bytes_str(guesses[i].text), "h", FORMAT_GUESS, h, &result, &e);
+        (void)history_import(bytes_str(guesses[i].text), "h", FORMAT_GUESS, h, &result, &e);
         if (result.format != guesses[i].format)
             fail_msg("%s taken for %s", guesses[i].text, history_format_name(result.format));
         enum history_format found;

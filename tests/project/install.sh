@@ -43,7 +43,7 @@ expect_found "install: the definitions for editors are installed" '^function par
     "$(cat "$top/share/harrow/lua/harrow.lua")"
 manual=$top/share/doc/harrow
 expect_none "install: the README and the whole manual are installed" \
-    "$(for path in README.md CONTRIBUTING.md docs; do diff -r "$path" "$manual/$path" 2>&1 || true; done)"
+    "$(for path in README.md CHANGELOG.md CONTRIBUTING.md docs; do diff -r "$path" "$manual/$path" 2>&1 || true; done)"
 expect_found "install: help says where the manual is" '^Manual: /.*/stage/opt/harrow/share/doc/harrow/docs/README.md' \
     "$("$top/bin/harrow" help)"
 expect_none "install: the relative links of the installed manual work" "$(

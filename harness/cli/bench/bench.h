@@ -19,7 +19,7 @@ int bench_switch(struct cli *c);
 int bench_third_party(struct cli *c);
 
 /* Hunts with this scenario for the known bugs of each real system, or of --target. Appends an object for each. */
-int bench_known_bugs(struct cli *c, const char *scenario, json_t *rows, struct error *e);
+[[nodiscard]] int bench_known_bugs(struct cli *c, const char *scenario, json_t *rows, struct error *e);
 const char *bench_target_name(const struct cli *c); /* of --target, without its settings; a result of text_printf */
 uint64_t total_cpu_ns(void);                        /* of this process and its children that have ended */
 

@@ -90,7 +90,7 @@ static int hunt_mutant(const struct cli *c, struct run_options o, struct seed_ra
 
 static bool is_selected(const struct cli *c, const struct mutant *m) {
     /* A bug of the node process takes minutes to shrink, and not every machine can run it. */
-    const struct target *t = target_of(target_for_mutant(protocol_of_mutant(m->id)->name, m->id));
+    const struct target *t = target_for_mutant(target_of(protocol_of_mutant(m->id)->name), m->id);
     if (!t->runs_in_process && c->arguments_count == 1) return false;
     if (c->arguments_count > 1 || !c->given[OPTION_TARGET]) return cli_names_mutant(c, 1, m);
     return strcmp(protocol_of_mutant(m->id)->name, bench_target_name(c)) == 0;
@@ -111,7 +111,7 @@ static int bench_planted_bugs(struct cli *c, json_t *result) {
         c->given[OPTION_MUTANT] = mutant_at(i)->id;
         if (!is_selected(c, mutant_at(i))) continue;
         struct run_options o = cli_source_options(&source, c, NULL);
-        status = target_get(o.target, &e) ? hunt_mutant(c, o, range, rows, &e) : EXIT_USAGE;
+        status = target_load(o.target, &e) ? hunt_mutant(c, o, range, rows, &e) : EXIT_USAGE;
     }
     c->given[OPTION_MUTANT] = NULL;
     json_object_set_new(result, "mutants", rows);

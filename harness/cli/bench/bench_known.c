@@ -157,15 +157,16 @@ int bench_known_bugs(struct cli *c, const char *scenario, json_t *rows, struct e
         const struct target *t = target_of(s->target);
         if (chosen && strcmp(bench_target_name(c), t->name) != 0) continue;
         struct run_options o = cli_source_options(&source, c, chosen ? chosen : t->name);
-        char *spec = xformat("%s%s", s->target, o.target + third_party_name_size(o.target));
+        char *spec = xformat("%s%s", s->target, o.target->spec + third_party_name_size(o.target->spec));
         t = target_get(spec, e); /* the user's settings come last, so they win */
         free(spec);
         if ((failed = t ? 0 : -1)) break;
-        o.target = t->spec;
+        o.target = t;
         bool skipped = !has_version(t, s->version);
-        json_t *row = json_pack("{s:s, s:s?, s:b}", "target", o.target, "version", s->version, "skipped", skipped);
+        json_t *row =
+            json_pack("{s:s, s:s?, s:b}", "target", o.target->spec, "version", s->version, "skipped", skipped);
         json_array_append_new(rows, row);
-        fprintf(cli_out(c), "%s %s%s\n", o.target, s->version ? s->version : "of any version",
+        fprintf(cli_out(c), "%s %s%s\n", o.target->spec, s->version ? s->version : "of any version",
                 !skipped     ? ""
                 : s->version ? ": skipped, this version is not installed"
                              : ": skipped, it is not installed");

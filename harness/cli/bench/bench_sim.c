@@ -34,7 +34,7 @@ static int run_seeds_for(struct cli *c, struct runner *r, const char *scenario, 
     uint64_t start_ns = monotonic_ns(), now_ns = start_ns;
     o.output.skip_hash = true; /* a hunt skips the trace hash, too */
     double cpu_start = cpu_now_seconds();
-    int status = !target_get(o.target, e) || scenario_check(&o, NULL, e) ? EXIT_USAGE : 0;
+    int status = !target_load(o.target, e) || scenario_check(&o, NULL, e) ? EXIT_USAGE : 0;
     for (o.seed = 1; !status && !interrupt_count && (o.seed <= 2 || now_ns - start_ns < wall_ns); o.seed++) {
         struct run_result result;
         status = runner_run(r, &o, &result, e) ? EXIT_INTERNAL : 0;

@@ -47,7 +47,7 @@ static int run_trial(struct cli *c, struct trial *t, struct error *e) {
     if (cli_source_load(&source, t->scenario, e)) return -1;
     struct run_options o = cli_source_options(&source, c, t->target);
     for (size_t i = 0; i < 2 && t->sets[i].key; i++) source.sets[o.sets_count++] = t->sets[i];
-    o.world = t->world;
+    o.world = world_named(t->world);
     o.seed = 1;
     o.ends_by_itself = t->ends_by_itself;
     if (t->time_ns) o.time_ns = t->time_ns;

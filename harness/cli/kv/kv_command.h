@@ -28,7 +28,7 @@ struct kv_load_result {
 };
 /* Runs clients in this thread. Each has its own connection, follows the leader, and sends one operation at a time.
  * The answers are not checked. Returns -1 if the options are bad or no node can be reached. */
-int kv_load_run(const struct kv_load_options *o, struct kv_load_result *out, struct error *e);
+[[nodiscard]] int kv_load_run(const struct kv_load_options *o, struct kv_load_result *out, struct error *e);
 
 struct kv_options {
     const char *const *arguments; /* the verb and its arguments */
@@ -104,14 +104,14 @@ struct kv_cluster {
 };
 
 /* Parses "HOST:PORT,HOST:PORT,...", the value of --`option`. Returns the number of addresses, or -1. */
-int kv_addresses(const char *option, const char *text, struct sockaddr_in *out, struct error *e);
+[[nodiscard]] int kv_addresses(const char *option, const char *text, struct sockaddr_in *out, struct error *e);
 struct node_addresses { /* the options of `harrow node` with these names; each may be NULL */
     const char *peers, *listen, *clients, *join;
 };
 struct node_options;
-int node_addresses_parse(const struct node_addresses *a, struct node_options *o, struct error *e);
+[[nodiscard]] int node_addresses_parse(const struct node_addresses *a, struct node_options *o, struct error *e);
 /* Initializes a client for the nodes "HOST:PORT,HOST:PORT,...". Call kv_cluster_close even if this function fails. */
-int kv_cluster_parse(struct kv_cluster *k, const char *text, struct error *e);
+[[nodiscard]] int kv_cluster_parse(struct kv_cluster *k, const char *text, struct error *e);
 void kv_cluster_close(struct kv_cluster *k);
 /* Sends a frame on one route, and copies the payload of the first answer of type `want`. A WIRE_REPLY must carry
  * k->token. If `want` is WIRE_TYPES, waits only until the frame is sent. On failure, returns -1 and sets k->why;

@@ -24,7 +24,8 @@ void kv_print_json(const struct kv_options *c, json_t *root); /* prints only wit
 void kv_print_jsonl(json_t *root);                            /* prints one line of JSON, and frees root */
 
 /* Parses an operation such as "put KEY VALUE", and appends it to the command. */
-int kv_parse_op(struct kv_command *to, struct bytes verb, const struct bytes *words, size_t count, struct error *e);
+[[nodiscard]] int kv_parse_op(struct kv_command *to, struct bytes verb, const struct bytes *words, size_t count,
+                              struct error *e);
 struct kv_op *kv_add_op(struct kv_command *to, struct kv_op op, struct error *e); /* NULL if the command is full */
 int kv_parse_integer(struct bytes text, int64_t *out);
 int kv_parse_positive(const char *text, uint64_t max, uint64_t *out);

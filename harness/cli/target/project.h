@@ -14,4 +14,5 @@ struct project_language {
 /* Returns NULL and sets e if there is no library for it. */
 const struct project_language *project_language(const char *name, struct error *e);
 /* Creates the directory, which must not exist. The target file in it is NAME.lua. */
-int project_write(const char *folder, const char *name, const struct project_language *language, struct error *e);
+[[nodiscard]] int project_write(const char *folder, const char *name, const struct project_language *language,
+                                struct error *e);

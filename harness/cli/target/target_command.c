@@ -482,7 +482,7 @@ static void try_all_steps(struct trial *t) {
 }
 
 static void try_local_world(struct trial *t) {
-    t->options.world = "local";
+    t->options.world = WORLD_LOCAL;
     try_step(t, &local, fullest_step(t), NULL);
 }
 
@@ -541,7 +541,7 @@ static void add_sets(struct trial *t) {
 /* Returns -1 and sets e for a mistake on the command line. */
 static int try_target(struct trial *t, struct source *source, const char *spec, struct error *e) {
     t->options = cli_source_options(source, t->cli, spec);
-    t->target = target_get(t->options.target, e);
+    t->target = target_load(t->options.target, e);
     if (t->target && target_need_file(t->target, e)) return -1;
     const char *problem = t->target ? target_missing(t->target) : e->text;
     if (problem) {
@@ -593,7 +593,7 @@ static void print_next_step(struct cli *c, const struct trial *t) {
     const char *how = drawn ? ": harrow hunt"
                             : ", write a scenario with a generator for its operations and `nemesis = anything "
                               "{}`\n(docs/guides/hunt.md), and run: harrow hunt SCENARIO";
-    fprintf(cli_out(c), "\nThe target works. To look for bugs%s --target %s", how, o.target);
+    fprintf(cli_out(c), "\nThe target works. To look for bugs%s --target %s", how, o.target->spec);
     for (size_t i = 0; i < t->options.sets_count; i++)
         if (strcmp(t->sets[i].key, "nodes") == 0) fprintf(cli_out(c), " --set nodes=%s", t->sets[i].value);
     fputc('\n', cli_out(c));

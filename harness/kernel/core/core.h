@@ -49,7 +49,7 @@ uint8_t real_host(const struct kernel *k, uint8_t host); /* resolves KERNEL_OBSE
 void random_fill(struct kernel *k, uint8_t host, void *to, size_t size);
 
 /* namespaces.c */
-int namespaces_prepare(struct kernel *k, struct error *e);
+[[nodiscard]] int namespaces_prepare(struct kernel *k, struct error *e);
 void namespaces_free(struct kernel *k);
 /* Like socket(2), in the network namespace of a host. */
 int host_socket(const struct kernel *k, uint8_t host, int domain, int type, int protocol);

@@ -230,7 +230,7 @@ uint64_t deadline_time_ns(const struct kernel *k, uint8_t host, struct deadline 
 bool deadline_has_passed(const struct thread *t);
 void deadline_write_remaining(const struct thread *t, uint64_t at, uint64_t unit_ns); /* a timespec or timeval */
 uint64_t host_time_ns(const struct kernel *k, uint8_t host, enum time_base base); /* never before an earlier reading */
-int clocks_prepare(struct kernel *k, struct error *e);
+[[nodiscard]] int clocks_prepare(struct kernel *k, struct error *e);
 void clocks_free(struct kernel *k);
 void clock_page_update(struct thread *t); /* call it before a thread runs */
 struct clock clock_find(const struct thread *t, clockid_t id);

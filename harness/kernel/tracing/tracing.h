@@ -246,7 +246,7 @@ bool is_interrupted_result(int64_t result);
 /* filters.c */
 void program_watch_io(struct thread *t);    /* intercepts the WATCHED calls from now on; use it before answering */
 void program_watch_close(struct thread *t); /* the same for close */
-int filters_prepare(struct error *e);
+[[nodiscard]] int filters_prepare(struct error *e);
 int filter_install(void); /* in a new process, just before exec */
 
 /* buffers.c */

@@ -191,7 +191,7 @@ static void on_step(void *ctx, const struct replica_step *step) {
 static int set_stops(struct session *s, const struct run_info *info, struct run_options *o, struct error *e) {
     struct until *m = &s->until;
     if (m->kind == AT_FAILURE && until_find_failure(o, info, m, e)) return -1;
-    if (target_of(o->target)->runs_in_process) {
+    if (o->target->runs_in_process) {
         if (until_find_step(o, m, &s->step, e)) return -1;
         s->stops.on_step = on_step;
     } else if (m->kind == AT_TIME) {

@@ -26,7 +26,7 @@ int until_find_failure(const struct run_options *o, const struct run_info *store
     if (!failed) {
         m->kind = AT_TIME;
         m->number = graph_visible_ns(&r, runner_history(runner));
-        if (target_of(o->target)->runs_in_process)
+        if (o->target->runs_in_process)
             choose_offending_step(o, &r, runner_history(runner), m);
         else if (*r.invariant) /* the run ended just before that time */
             m->number -= 2;

@@ -11,7 +11,7 @@
 
 struct graph_state { /* of a node, as in struct probe */
     bool known;      /* false if the replica did not run in the step */
-    uint8_t role;
+    enum role role;
     uint64_t term, last_index, durable_index, commit_index;
 };
 

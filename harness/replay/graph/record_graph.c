@@ -235,7 +235,8 @@ void graph_record(struct graph *g, const struct run_options *o) {
     traced.observers.trace = on_line;
     traced.observers.note = graph_on_note;
     traced.observers.trace_ctx = g;
-    run_once(&traced, NULL, NULL);
+    struct error e;
+    if (run_once(&traced, NULL, &e)) fprintf(stderr, "note: the run could not be repeated: %s\n", e.text);
 }
 
 uint32_t graph_answer(const struct graph *g, uint32_t op) {

@@ -43,4 +43,4 @@ json_t *span_attributes(const struct spans *s, const struct run_span *span); /* 
 void perfetto_write(const struct spans *s, FILE *out);
 void otlp_write(const struct spans *s, FILE *out);       /* as one JSON document */
 void otlp_write_lines(const struct spans *s, FILE *out); /* as JSON Lines */
-int otlp_send(const struct spans *s, const char *url, struct error *e);
+[[nodiscard]] int otlp_send(const struct spans *s, const char *url, struct error *e);

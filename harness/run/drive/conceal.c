@@ -41,13 +41,13 @@ static void read_spellings(const struct target *t, const char *path) {
 }
 
 void run_conceal_scenario(const struct run_options *o, struct bytes text, struct buffer *out) {
-    const struct target *t = target_of(o->target);
+    const struct target *t = o->target;
     if (target_secrets(t)->count) read_spellings(t, o->scenario_name);
     conceal_lines(t, o->scenario_name, text, out);
 }
 
 int run_resolve_scenario(const struct run_options *o, struct buffer *out, struct error *e) {
-    const struct target *t = target_of(o->target);
+    const struct target *t = o->target;
     char *missing = secrets_first_missing(target_secrets(t), o->scenario_text);
     if (missing && strchr(missing, '#')) { /* the name of a spelling begins with the path of its scenario */
         *strchr(missing, '#') = 0;
@@ -174,4 +174,30 @@ void run_conceal_history(struct runner *r, struct check_list *checks) {
         conceal_text(r, &k->explanation);
         if (k->picture) conceal_picture(r, k->picture);
     }
+}
+
+static bool has_secret(const struct target *t, const char *value) {
+    struct buffer concealed = {};
+    conceal(t, "setting", bytes_str(value), &concealed);
+    bool found = !bytes_equal(bytes_of(concealed.data, concealed.size), bytes_str(value));
+    buffer_free(&concealed);
+    return found;
+}
+
+int run_refuse_secret_settings(const struct run_options *o, struct error *e) {
+    static const char why[] =
+        "has the value of a secret, and results show all settings; write it in the target file, in "
+        "a file that it requires, or in the scenario";
+    const struct target *t = o->target;
+    if (!target_secrets(t)->count) return 0;
+    for (size_t i = 0; i < o->sets_count; i++)
+        if (has_secret(t, o->sets[i].value)) return error_set(e, "--set %s %s", o->sets[i].key, why);
+    for (const char *at = t->spec + strlen(t->name); *at++; at += third_party_name_size(at)) {
+        int key_size = (int)strcspn(at, "="), size = (int)third_party_name_size(at);
+        char *value = xformat("%.*s", size > key_size ? size - key_size - 1 : 0, at + key_size + (size > key_size));
+        bool found = has_secret(t, value);
+        free(value);
+        if (found) return error_set(e, "the setting %.*s of %s %s", key_size, at, t->name, why);
+    }
+    return 0;
 }

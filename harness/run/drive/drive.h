@@ -310,7 +310,8 @@ void loop_abandon_operations(struct runner *r, uint64_t until_ns);
  * or counter, and all copies must converge. */
 bool is_for_one_node(const struct runner *r, uint32_t key);
 /* Sets e to say that the target lacks this operation, and returns -1. */
-int refuse_operation(const struct run_options *o, const struct target *t, const char *function, struct error *e);
+[[nodiscard]] int refuse_operation(const struct run_options *o, const struct target *t, const char *function,
+                                   struct error *e);
 
 #define MEMBERS_TAG (SCRIPT_TAG | UINT64_C(1) << 61) /* a wake-up for membership_step */
 void injector_start(struct injector *in, const struct run_options *o, const struct scenario *k, struct world *w,

@@ -70,7 +70,7 @@ static char *base_name_of(const char *path) {
 }
 
 int refuse_operation(const struct run_options *o, const struct target *t, const char *function, struct error *e) {
-    char *target = base_name_of(o->target), *scenario = base_name_of(o->scenario_name);
+    char *target = base_name_of(o->target->spec), *scenario = base_name_of(o->scenario_name);
     struct buffer others = {0};
     for (uint16_t i = 0; i < OP_CUSTOM && t->known_store; i++)
         buffer_printf(&others, "%s%s",
@@ -511,7 +511,7 @@ static void advance_world(struct runner *r, uint64_t until_ns) {
     switch (end) {
     case WORLD_TIME:
         if (now_ns(r) < until_ns && r->halt == HALT_NONE) {
-            error_set(&r->failure, "the %s world stopped unexpectedly at %.3f s", r->options->world,
+            error_set(&r->failure, "the %s world stopped unexpectedly at %.3f s", world_names[r->options->world],
                       ns_to_seconds(from_ns));
             r->halt = HALT_BROKEN;
         }
@@ -521,7 +521,8 @@ static void advance_world(struct runner *r, uint64_t until_ns) {
         if (r->halt == HALT_NONE || r->halt == HALT_DONE) r->halt = HALT_VIOLATION;
         break;
     case WORLD_FAILED:
-        error_set(&r->failure, "the %s world failed at %.3f s", r->options->world, ns_to_seconds(now_ns(r)));
+        error_set(&r->failure, "the %s world failed at %.3f s", world_names[r->options->world],
+                  ns_to_seconds(now_ns(r)));
         r->halt = HALT_BROKEN;
         break;
     }

@@ -14,7 +14,7 @@ static bool supports_feature(const void *asked, const char *feature) {
     const struct asked_target *a = asked;
     const struct target *t = *a->target;
     const struct capability *row = capability_of_feature(feature);
-    uint64_t needs = row ? row->bit : CAPABILITY_STEPS(third_party_steps_of_feature(t->file, feature));
+    capability_mask needs = row ? row->bit : CAPABILITY_STEPS(third_party_steps_of_feature(t->file, feature));
     if (!needs) return target_supports(t, feature);
     if (needs == 1u << FAULT_DNS && !t->uses_names) return false; /* such faults would find no lookups */
     return !run_lacks(a->options, t, needs);
@@ -27,11 +27,11 @@ static bool outline_nodes(const void *asked, uint32_t size, struct third_party_o
 /* The last value of a setting counts, so those of the command line come after those of the scenario. */
 static const struct target *use_settings(const void *asked, const char *settings, struct error *e) {
     const struct asked_target *a = asked;
-    const char *given = a->options->target;
+    const char *given = a->options->target->spec;
     int name_size = (int)third_party_name_size(given);
     char *spec = xformat("%.*s%s%s", name_size, given, settings, given + name_size);
-    const char *whole = target_for_mutant(spec, a->options->mutant);
-    const struct target *t = *settings ? target_get(whole, e) : target_of(whole);
+    const struct target *t = *settings ? target_get(spec, e) : a->options->target;
+    if (t) t = target_for_mutant(t, a->options->mutant);
     free(spec);
     if (t && t->runs_in_process != (*a->target)->runs_in_process) { /* harrow has prepared its process by now */
         error_set(e, "a scenario cannot choose `process`; use --target %s:process=true", t->name);
@@ -51,8 +51,8 @@ bool run_is_observed(const struct run_options *o) {
 static struct script *load_script(const struct run_options *o, struct unknown_key *unknown_key, char **lacked_setting,
                                   struct error *e) {
     const char *moments[MOMENTS_MAX];
-    size_t moments_count = target_all_moments(target_of(o->target), !world_is_real_time(o->world), moments);
-    const struct target *target = target_of(target_for_mutant(o->target, o->mutant));
+    size_t moments_count = target_all_moments(o->target, !world_is_real_time(o->world), moments);
+    const struct target *target = target_for_mutant(o->target, o->mutant);
     const char *const *messages = world_is_real_time(o->world) ? NULL : target_message_names(target);
     enum backend backend = backend_of(target, o->world, &o->hosts);
     struct script_options so = {.seed = o->seed,
@@ -90,7 +90,7 @@ static struct script *load_script(const struct run_options *o, struct unknown_ke
 }
 
 struct script *run_load_script(const struct run_options *o, struct error *e) {
-    return load_script(o, NULL, NULL, e);
+    return run_refuse_secret_settings(o, e) ? NULL : load_script(o, NULL, NULL, e);
 }
 
 /* Callers use this to find out which settings belong to the target. Until they know, its steps must not be tried. */

@@ -11,6 +11,6 @@ extern const struct field facts_fields[], service_facts_fields[], exit_facts_fie
     nemesis_facts_fields[], load_facts_fields[], setup_facts_fields[], state_facts_fields[], test_facts_fields[];
 extern const struct field check_result_fields[];
 
-int facts_store(const struct facts *f, const char *path, struct error *e);
+[[nodiscard]] int facts_store(const struct facts *f, const char *path, struct error *e);
 /* `h` is the history of the same run. The facts own nothing but their arena, which is empty after a failure. */
-int facts_load(const char *path, struct history *h, struct facts *f, struct error *e);
+[[nodiscard]] int facts_load(const char *path, struct history *h, struct facts *f, struct error *e);

@@ -13,7 +13,7 @@ struct delivery { /* one fault has done one kind of thing to one node, once or s
     uint64_t amount_ns; /* the length of a stall, or the greatest error of a clock; otherwise 0 */
     uint32_t fault;     /* its index in the history */
     uint8_t node;
-    uint8_t kind; /* enum delivery_kind */
+    enum delivery_kind kind;
 };
 
 struct exit_facts {

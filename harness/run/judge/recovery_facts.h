@@ -15,14 +15,14 @@ struct node_view { /* a node at the end of a wait */
     bool up;       /* it runs and is ready */
     bool paused;
     bool third_party;
-    bool silent;               /* it has answered `status` or `ready` before, but not the latest question */
-    uint8_t role;              /* enum role */
+    bool silent; /* it has answered `status` or `ready` before, but not the latest question */
+    enum role role;
     uint8_t leader;            /* the leader that it names, or NODE_NONE */
     uint32_t group;            /* the replicas of its data, itself included */
     uint32_t service;          /* the nodes of its service; 0 if the target has no services */
     bool service_was_led;      /* one of them has led in this run, and no separate member has taken over */
     bool several_leaders;      /* the service may have several */
-    uint8_t leaders;           /* enum leader_count, of its group */
+    enum leader_count leaders; /* of its group */
     uint32_t led_with;         /* with LEADERS_ONE: the nodes of that group, if one of them has ever led */
     bool has_index, had_index; /* in its latest answer; in any */
     uint64_t applied_index;

@@ -98,7 +98,7 @@ static void run_named_check(const struct facts *f, const struct history *h, cons
                             struct check_options o, struct check_result *out) {
     const struct checker *c = checker_find(k->model);
     /* The loader has checked the options. Parsing only interns their values in the history. */
-    model_options_parse(c, k->model, (struct history *)f->history, &o, NULL);
+    (void)model_options_parse(c, k->model, (struct history *)f->history, &o, NULL);
     if (k->consistency) o.consistency = k->consistency;
 
     /* A model ignores an option that it lacks. If the scenario gives this one, too, the first counts. */

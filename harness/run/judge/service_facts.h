@@ -6,11 +6,11 @@
 #include "harness/worlds/world.h"
 
 /* A request is an operation, or one transaction of a recipe. Extra reads and probes are not requests. */
-enum request_class { REQUEST_READ, REQUEST_WRITE, REQUEST_OTHER };
+enum request_class : uint8_t { REQUEST_READ, REQUEST_WRITE, REQUEST_OTHER };
 struct request {
     uint64_t sent_ns, ended_ns; /* ended_ns is UINT64_MAX until the request ends */
     uint32_t op;
-    uint8_t class;                 /* enum request_class */
+    enum request_class class;
     uint8_t first_node, last_node; /* the first and last node that the client asked; NODE_NONE if that is unknown */
     bool served;                   /* the request succeeded, or the system said that a comparison did not match */
     bool ok;

@@ -52,8 +52,8 @@ void digests_await(struct runner *r);
 #define FINAL_CLIENTS_MAX 16u
 void final_reads_run(struct runner *r);
 /* Fills in `op`, whose client is set, to repeat the final read `old` with its recipe. */
-int final_read_repeat(const struct runner *r, const struct gen_context *c, uint32_t old, struct gen_op *op,
-                      struct error *e);
+[[nodiscard]] int final_read_repeat(const struct runner *r, const struct gen_context *c, uint32_t old,
+                                    struct gen_op *op, struct error *e);
 void final_reads_ask_every_node(struct runner *r);
 
 enum probe_round { PROBE_READS, PROBE_ONE_WRITE, PROBE_REST };

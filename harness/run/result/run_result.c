@@ -196,9 +196,9 @@ void run_result_json(const struct run_result *r, const struct run_options *o, st
     json_t *root = json_object();
     json_object_set_new(root, "run", json_text(r->run_id));
     json_object_set_new(root, "scenario", json_text(o->scenario_name));
-    json_object_set_new(root, "target", json_text(o->target));
+    json_object_set_new(root, "target", json_text(o->target->spec));
     if (r->programs) json_object_set(root, "programs", r->programs);
-    json_object_set_new(root, "world", json_text(o->world));
+    json_object_set_new(root, "world", json_text(world_names[o->world]));
     json_object_set_new(root, "seed", json_integer((json_int_t)o->seed));
     json_object_set_new(root, "mutant", json_text_or_null(o->mutant));
     json_object_set_new(root, "verdict", json_text(verdict_name(r->verdict)));
@@ -310,12 +310,12 @@ static struct buffer begin_command(const char *command, const struct run_options
     run_add_option(&out, command, scenario);
     free(scenario);
     run_add_option(&out, option, targets);
-    if (world_kind_find(o->world) != world_kinds) run_add_option(&out, "--world", o->world);
+    if (o->world != WORLD_SIM) run_add_option(&out, "--world", world_names[o->world]);
     return out;
 }
 
 char *run_replay_command(const struct run_options *o) {
-    struct buffer out = begin_command("run", o, "--target", o->target);
+    struct buffer out = begin_command("run", o, "--target", o->target->spec);
     buffer_printf(&out, " --seed %lu", o->seed);
     return add_settings(o, &out);
 }

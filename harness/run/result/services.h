@@ -9,7 +9,8 @@
 #include "harness/script/script.h"
 
 /* Returns -1 with e set if a check of the scenario, which has this name, cannot judge these services. */
-int services_check_scenario(const struct services *all, const struct scenario *s, const char *name, struct error *e);
+[[nodiscard]] int services_check_scenario(const struct services *all, const struct scenario *s, const char *name,
+                                          struct error *e);
 struct run_result;
 void services_note(const struct target *t, struct run_result *out); /* of what harrow changed or ignored */
 

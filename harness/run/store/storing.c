@@ -185,8 +185,8 @@ static struct run_info make_run_row(const struct runner *r) {
         .scenario = safe_scenario_name(o->test_file ? o->test_file : o->scenario_name),
         .scenario_path = xstrdup(o->scenario_name),
         .scenario_text = buffer_text(&text),
-        .target = xstrdup(o->target),
-        .world = xstrdup(o->world),
+        .target = xstrdup(o->target->spec),
+        .world = xstrdup(world_names[o->world]),
         .mutant = xstrdup(o->mutant ? o->mutant : ""),
         .seed = o->seed,
         .options_json = options_json(r),
@@ -345,7 +345,7 @@ void record_facts(const struct runner *r, const struct facts *f, struct run_resu
     struct error e = {{0}};
     if (rundb_run_folder(r->options->rundb, r->record->info.run, folder, sizeof folder, &e) == 0) {
         char *path = xformat("%s/" FACTS_FILE, folder);
-        facts_store(f, path, &e);
+        (void)facts_store(f, path, &e);
         free(path);
     }
     notes_printf(&out->notes, NOTE_NOT_STORED, "%s", e.text);
@@ -422,7 +422,7 @@ void record_remove_scratch(struct runner *r) {
 
 void record_discard(struct runner *r) {
     if (!r->record->info.run) return;
-    rundb_remove(r->options->rundb, r->record->info.run, &(struct error){""}); /* at worst, it stays listed */
+    (void)rundb_remove(r->options->rundb, r->record->info.run, &(struct error){""}); /* at worst, it stays listed */
     forget_row(r);
 }
 
@@ -467,8 +467,8 @@ struct stored_options *run_options_of(const struct run_info *info, struct run_op
         .scenario_name = info->scenario_path,
         .scenario_text = bytes_str(info->scenario_text),
         .generated = json_object_get(root, "generated"),
-        .target = info->target,
-        .world = info->world,
+        .target = target_named(info->target),
+        .world = world_is_real_time(world_named(info->world)) ? WORLD_LOCAL : WORLD_SIM,
         .mutant = info->mutant,
         .hosts = {json_string_at(root, "hosts"), json_string_at(root, "connect"), json_string_at(root, "links")},
         .seed = info->seed,
@@ -537,6 +537,7 @@ int run_write_report(struct rundb *s, const struct run_info *info, const struct 
     struct run_options o;
     struct stored_options *stored = run_options_of(info, &o, e);
     if (!stored) return -1;
+    o.target = target_of(info->target);
     char *command = run_replay_command(&o);
     struct script *script = run_load_script(&o, NULL);
     struct check_result *marked = with_custom_marks(checks, checks_count, script);

@@ -20,7 +20,7 @@
 #define EXPERIMENT_BYTES_MAX ((size_t)128 << 10) /* it must fit into a string of the sandbox */
 
 /* Replaces the content of a YAML file by the text of a scenario that stands for it. */
-int experiment_wrap(const char *path, struct buffer *content, struct error *e);
+[[nodiscard]] int experiment_wrap(const char *path, struct buffer *content, struct error *e);
 /* If the script has such a text, pushes the table of its translation. Otherwise returns false. */
 bool experiment_run_wrapped(lua_State *L);
 

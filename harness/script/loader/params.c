@@ -410,7 +410,7 @@ char *script_drawn_text(const struct script *s, struct bytes text) {
         return xformat("%.*s", (int)text.size, (const char *)text.data);
     if (!k->drawn_faults) return k->drawn ? xstrdup(k->drawn) : replace_betweens(s, text);
 
-    lua_source(&text, NULL); /* what it skips is allowed only at the start of a file */
+    (void)lua_source(&text, NULL); /* what it skips is allowed only at the start of a file */
     char *rest = k->drawn ? xstrdup(k->drawn) : replace_betweens(s, text);
     char *whole = rest ? xformat("%s%s", k->drawn_faults, rest) : NULL;
     free(rest);

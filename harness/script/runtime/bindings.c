@@ -506,8 +506,8 @@ static int core_peers(lua_State *L) {
  * stands in for such a leader, so the answer is false. */
 static int core_hides_roles(lua_State *L) {
     const struct target *t = script_of(L)->scenario.target;
-    lua_pushboolean(L, t && t->file && !t->services.count && !third_party_has(t->file, "status") &&
-                           !third_party_has(t->file, "leader") && !third_party_has(t->file, "leaders"));
+    lua_pushboolean(L, t && t->file && !t->services.count && !third_party_has(t->file, TARGET_STATUS) &&
+                           !third_party_has(t->file, TARGET_LEADER) && !third_party_has(t->file, TARGET_LEADERS));
     return 1;
 }
 

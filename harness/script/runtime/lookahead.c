@@ -107,7 +107,7 @@ static void resume(struct lookahead *a, struct nemesis *n) {
     bool repeated = n->repeats;
     script_enter(s, &n->prng);
     lua_sethook(n->co, lua_gethook(s->L), LUA_MASKCOUNT, INSTRUCTIONS_PER_HOOK);
-    script_wake(s, SCRIPT_TAG | (uint64_t)(n - s->nemeses.slots), &(struct error){""});
+    (void)script_wake(s, SCRIPT_TAG | (uint64_t)(n - s->nemeses.slots), &(struct error){""});
     a->found->returns[n->listed] |= n->co_ref == LUA_NOREF;
     n->repeats |= repeated; /* only the run can show that a loop is over; here, a new place may be a branch of it */
 
@@ -168,7 +168,7 @@ static void run_on_mock_cluster(struct script *s, struct outlook *found) {
     s->cluster = &cluster;
     s->world = &a.world;
     s->history = cluster.history;
-    if (would_get_spares(&s->scenario)) script_protect(s, &s->load.prng, add_spares, NULL, &(struct error){""});
+    if (would_get_spares(&s->scenario)) (void)script_protect(s, &s->load.prng, add_spares, NULL, &(struct error){""});
     s->scenario.open_needs = 0;
     s->nemeses.looks_ahead = true;
     s->nemeses.stopped = false;

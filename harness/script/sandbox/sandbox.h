@@ -21,13 +21,13 @@
 /* Adds harrow's own functions to the top table. Later scripts get a copy of the result, so it must not depend on the
  * script. */
 typedef void globals_opener(lua_State *L);
-int sandbox_open(struct script *s, globals_opener *open_globals, struct error *e); /* creates s->L */
+[[nodiscard]] int sandbox_open(struct script *s, globals_opener *open_globals, struct error *e); /* creates s->L */
 /* Resets the instruction budget and selects the stream of random numbers. Must precede each entry into Lua. */
 void script_enter(struct script *s, struct prng *random);
 /* Calls `body` in protected mode, with `arg` as a light userdata. Returns 0, or -1 with e set. */
-int script_protect(struct script *s, struct prng *random, lua_CFunction body, void *arg, struct error *e);
+[[nodiscard]] int script_protect(struct script *s, struct prng *random, lua_CFunction body, void *arg, struct error *e);
 /* Sets e to the error that ended a coroutine, with file and line. Returns -1. */
-int script_error_of_thread(struct script *s, lua_State *co, int status, struct error *e);
+[[nodiscard]] int script_error_of_thread(struct script *s, lua_State *co, int status, struct error *e);
 _Noreturn void script_raise(lua_State *L, const char *message); /* for a message that already names its file */
 /* Raises an error at the line of the scenario that is being executed. */
 _Noreturn void script_fail(lua_State *L, const char *format, ...) PRINTF_LIKE(2, 3);
@@ -68,7 +68,7 @@ void script_log(struct script *s, struct bytes line); /* adds a line to the hist
 int pattern_call(lua_State *L);                       /* the wrapper of string.find, match, gmatch and gsub */
 
 /* Returns -1 with e set if the text uses something that scenarios may not use, else 0. */
-int source_check(const char *name, struct bytes text, struct error *e);
+[[nodiscard]] int source_check(const char *name, struct bytes text, struct error *e);
 /* Whether the text has the word `expect`, other than as a key. This only saves time: without the word, a lookahead
  * would follow an endless nemesis through a thousand waits in each seed, and find nothing. */
 bool source_may_expect(struct bytes text);

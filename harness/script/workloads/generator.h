@@ -34,8 +34,8 @@ struct gen_op {
 struct gen_answer { /* the answer to a step of a recipe */
     enum op_status status;
     struct value result;
-    uint32_t error;     /* intern id or NO_STRING */
-    uint8_t error_kind; /* enum error_kind */
+    uint32_t error; /* intern id or NO_STRING */
+    enum error_kind error_kind;
 };
 struct gen_step {
     enum { STEP_TRANSACTION, STEP_PAUSE, STEP_END } kind;

@@ -22,7 +22,7 @@ static int refuse_target(const char *name, struct error *e) {
     return strchr(name, '/') ? error_no_such(e, "mutant", name, mutant_nearest(name)) : target_refuse_name(name, e);
 }
 
-static int add_side(struct compare *k, const char *name, const char *world, struct error *e) {
+static int add_side(struct compare *k, const char *name, enum world_kind world, struct error *e) {
     if (k->sides_count == COMPARE_TARGETS_MAX)
         return error_set(e, "--targets takes at most %u targets%s", COMPARE_TARGETS_MAX / (k->worlds ? 2 : 1),
                          k->worlds ? " in two worlds" : "");
@@ -32,14 +32,14 @@ static int add_side(struct compare *k, const char *name, const char *world, stru
     const struct mutant *mutant = mutant_find(base);
     bool is_bundled = mutant || protocol_find(base);
     s->plain_name = name;
-    s->name = k->worlds ? keep_text(&k->memory, xformat("%s@%s", name, world)) : name;
+    s->name = k->worlds ? keep_text(&k->memory, xformat("%s@%s", name, world_names[world])) : name;
     s->target =
         mutant ? keep_text(&k->memory, xformat("%s%s", protocol_of_mutant(base)->name, name + strlen(base))) : name;
     s->mutant = mutant ? mutant->id : "";
     if (!is_bundled && strchr(name, '/') && !strcasestr(name, ".lua") && access(name, F_OK) != 0)
         return refuse_target(name, e);
     struct run_request one = k->request;
-    one.options.target = s->target;
+    one.options.target = target_named(s->target);
     one.options.mutant = s->mutant;
     s->options = source_options(k->source, &one);
     if (k->source->seed_known && !k->batch->has_seeds) k->seeds = (struct seed_range){s->options.seed, s->options.seed};
@@ -49,38 +49,37 @@ static int add_side(struct compare *k, const char *name, const char *world, stru
     s->options.sets = memcpy(s->sets, k->sets, sizeof k->sets);
 
     s->options.world = world;
-    s->options.target = s->target;
+    s->options.target = target_of(s->target);
     route_settings(&s->options, s->sets, false);
     for (uint32_t a = 0; k->sweep && a < k->sweep->axes_count; a++) {
         const struct sweep_axis *axis = &k->sweep->axes[a];
         for (uint32_t i = 0; i < axis->count; i++)
             route_swept(&s->options, s->sets, (struct script_set){axis->name, axis->values[i]});
     }
-    s->target = s->options.target;
-    k->common.target = s->options.target = target_for_mutant(s->target, s->mutant);
+    s->target = s->options.target->spec;
+    k->common.target = s->options.target = target_for_mutant(s->options.target, s->mutant);
 
     if (k->worlds && !world_is_real_time(world)) memset(&s->options.hosts, 0, sizeof s->options.hosts);
     if (!target_exists(s->target)) return refuse_target(name, e);
     return scenario_check(&s->options, NULL, e) || prepare_process(&s->options, e) ? -1 : 0;
 }
 
-static int parse_worlds(struct compare *k, const char *worlds[2], struct error *e) {
+static int parse_worlds(struct compare *k, enum world_kind worlds[2], struct error *e) {
     char *second = arena_copy(&k->memory, k->worlds, strlen(k->worlds) + 1);
-    worlds[0] = strsep(&second, ",");
-    worlds[1] = second;
-    const struct world_kind *kinds[2] = {world_kind_find(worlds[0]), second ? world_kind_find(second) : NULL};
-    if (kinds[0] && kinds[1] && kinds[0] != kinds[1]) return 0;
+    worlds[0] = world_named(strsep(&second, ","));
+    worlds[1] = second ? world_named(second) : WORLD_KINDS;
+    if (worlds[0] != WORLD_KINDS && worlds[1] != WORLD_KINDS && worlds[0] != worlds[1]) return 0;
     return error_set(e, "--worlds takes two different worlds, as in --worlds sim,local");
 }
 
 static int add_sides(struct compare *k, struct error *e) {
     struct target_list list;
-    const char *worlds[2] = {k->request.options.world};
+    enum world_kind worlds[2] = {k->request.options.world};
     if (k->worlds && parse_worlds(k, worlds, e)) return -1;
     if (target_list_parse(k->names, &k->memory, &list, e)) return -1;
     for (size_t i = 0; i < list.count; i++) {
         if (add_side(k, list.names[i], worlds[0], e)) return -1;
-        if (worlds[1] && add_side(k, list.names[i], worlds[1], e)) return -1;
+        if (k->worlds && add_side(k, list.names[i], worlds[1], e)) return -1;
     }
     if (k->sides_count < 2 && !k->sweep)
         return error_set(e, "--targets needs at least two targets to compare, such as --targets raft,%s",
@@ -251,7 +250,7 @@ static char *point_command(const struct compare *k) {
 
 char *compare_command_with(const struct compare *k, struct run_options o) {
     if (!k->worlds) return compare_command(o, k->names, k->seeds.last);
-    o.world = world_kinds[0].name; /* the default, which the command leaves out */
+    o.world = WORLD_SIM; /* the default, which the command leaves out */
     char *plain = compare_command(o, k->names, k->seeds.last), *command = xformat("%s --worlds %s", plain, k->worlds);
     free(plain);
     return command;
@@ -277,14 +276,14 @@ static void build_comparison(struct compare *k) {
         struct compared_run *runs = arena_alloc(&k->memory, k->seeds_count * sizeof *runs);
         k->targets[i] = (struct compared_target){.name = k->sides[i].name,
                                                  .plain_name = k->sides[i].plain_name,
-                                                 .world = k->sides[i].options.world,
+                                                 .world = world_names[k->sides[i].options.world],
                                                  .runs = runs,
                                                  .runs_count = k->seeds_count};
         for (uint32_t n = 0; n < k->seeds_count; n++) add_run(k, i, n, &runs[n]);
     }
     k->comparison = (struct comparison){.scenario = k->source->name,
                                         .doc = k->comparison.doc,
-                                        .world = k->worlds ? k->worlds : k->common.world,
+                                        .world = k->worlds ? k->worlds : world_names[k->common.world],
                                         .command = keep_text(&k->memory, repeating_command(k)),
                                         .targets = k->targets,
                                         .targets_count = k->sides_count,

@@ -70,15 +70,15 @@ static inline uint32_t compare_runs_count(const struct compare *k) {
     return k->sides_count * k->seeds_count;
 }
 
-int compare_prepare(struct compare *k, struct error *e);
+[[nodiscard]] int compare_prepare(struct compare *k, struct error *e);
 void compare_free(struct compare *k); /* call it also after an error; k itself stays */
 /* Each of these takes an array of comparisons that have the same batch. */
-int compares_run(struct compare *all, size_t count, struct error *e);
+[[nodiscard]] int compares_run(struct compare *all, size_t count, struct error *e);
 uint32_t compares_not_valid(const struct compare *all, size_t count); /* counts the runs */
 int compares_status(const struct compare *all, size_t count);
 
 char *compare_command_with(const struct compare *k, struct run_options o); /* for the targets and seeds of k */
-int compare_make_fair(struct compare *k, struct error *e);
+[[nodiscard]] int compare_make_fair(struct compare *k, struct error *e);
 bool side_sets_itself(const struct target_runs *s, const char *key); /* as in raft:clients=3 */
 void sets_remove(struct script_set *sets, size_t *count, const char *key);
 
@@ -128,7 +128,7 @@ struct grid { /* a comparison for each point of the sweeps, or else a single one
     struct choices choices;
     struct compare *points; /* sweep.points_count of them */
 };
-int grid_prepare(struct grid *s, struct error *e); /* call grid_free also after an error */
+[[nodiscard]] int grid_prepare(struct grid *s, struct error *e); /* call grid_free also after an error */
 void grid_free(struct grid *s);
 
 /* These leave out the runs of other shards. Without `with_details`, a single run has no figures. */
@@ -150,7 +150,7 @@ struct study { /* answers the questions of `harrow tradeoffs` */
     json_t *questions; /* without their answers */
 };
 /* `names` lists protocols; NULL stands for all. Call study_free also after an error. */
-int study_prepare(struct study *s, const char *names, struct error *e);
+[[nodiscard]] int study_prepare(struct study *s, const char *names, struct error *e);
 json_t *study_json(const struct study *s);
 void study_free(struct study *s);
 

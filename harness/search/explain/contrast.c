@@ -49,10 +49,9 @@ static bool is_left_out(const struct contrast *c, uint32_t fault) {
     return false;
 }
 
-/* A timeline appends " #3" to the names of its faults. */
 static bool fault_names_match(const char *a, const char *b) {
-    size_t size = strcspn(a, "#");
-    return size == strcspn(b, "#") && strncmp(a, b, size) == 0;
+    size_t size = fault_name_size(a);
+    return size == fault_name_size(b) && strncmp(a, b, size) == 0;
 }
 
 static uint32_t slots_of(const struct contrast *c) {
@@ -137,7 +136,8 @@ static void add_neighbour(struct contrast *c, uint64_t branch_ns, uint32_t left_
 static void run_new_neighbours(struct contrast *c) {
     c->pool.count = c->count - c->started;
     struct pool pool = c->pool;
-    if (pool.count && !interrupt_count) pool_run(&pool, NULL);
+    struct error e;
+    if (pool.count && !interrupt_count && pool_run(&pool, &e)) fprintf(stderr, "note: %s\n", e.text);
     c->stopped_early |= c->pool.count > 0 || interrupt_count;
     for (; c->started < c->count; c->started++) {
         struct neighbour *n = &c->neighbours[c->started];
@@ -341,7 +341,7 @@ void contrast_write(const struct run_options *o, const struct run_result *r, con
     if (!c.experiments_count || c.experiments[c.experiments_count - 1].left_out == (1u << c.experiments_count) - 1)
         run_controls(&c, c.lines.from_ns); /* if no fault matters, only another timing can give a passing run */
     json_object_set_new(explanation, "contrast", contrast_json(&c, h->faults_count - faults));
-    if (!target_of(o->target)->runs_in_process) log_contrast_write(&c.lines, c.neighbours, c.count, explanation);
+    if (!o->target->runs_in_process) log_contrast_write(&c.lines, c.neighbours, c.count, explanation);
     json_object_set_new(explanation, "late_packets", late_packets_json(seen, r, h));
     report_contrast_findings(explanation);
     log_contrast_close(&c.lines);

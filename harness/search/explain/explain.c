@@ -148,11 +148,10 @@ int explanation_save(json_t *explanation, const char *folder, struct error *e) {
 
 void explain_for_report(const struct run_options *o, const struct run_result *r, const struct history *h,
                         const char *folder) {
-    if (!target_of(o->target)->runs_in_process || world_is_real_time(o->world) || r->events > REPORT_EVENTS_MAX ||
-        interrupt_count)
+    if (!o->target->runs_in_process || world_is_real_time(o->world) || r->events > REPORT_EVENTS_MAX || interrupt_count)
         return;
-    json_t *x = build_explanation(o, r, h, 0, (struct pool){0}); /* a curve takes hundreds of runs */
-    if (!interrupt_count) explanation_save(x, folder, NULL);     /* without it, the report says that it has none */
+    json_t *x = build_explanation(o, r, h, 0, (struct pool){0});   /* a curve takes hundreds of runs */
+    if (!interrupt_count) (void)explanation_save(x, folder, NULL); /* without it, the report says that it has none */
     json_decref(x);
 }
 
@@ -162,7 +161,7 @@ json_t *explain_failure(const struct run_options *o, const struct run_result *r,
     uint64_t runs = COMMAND_EVENTS_MAX / (r->events + 1), runs_min = 3 * INITIAL_POINTS * SEEDS_MIN;
     struct run_options fixed = options_to_repeat(*o, r);
     /* Real processes are too slow for a curve. For a percentile, it would only show when enough had been slow. */
-    if (!target_of(o->target)->runs_in_process || is_statistical(&run_deciding_check(r)->diagnosis)) {
+    if (!o->target->runs_in_process || is_statistical(&run_deciding_check(r)->diagnosis)) {
         json_t *x = build_explanation(o, r, h, 0, pool);
         contrast_write(&fixed, r, h, seen, pool, x);
         return x;

@@ -101,7 +101,7 @@ void story_write(struct run_options o, const struct run_result *failure, const s
                  json_t *explanation) {
     const struct check_result *check = run_deciding_check(failure);
     uint64_t failure_ns = graph_visible_ns(failure, h);
-    const struct target *target = target_of(o.target);
+    const struct target *target = o.target;
     bool whole = failure->events <= WHOLE_RUN_EVENTS_MAX || certain_ns < LOOK_BACK_NS || target->routed;
     struct outage outage;
     bool is_outage = outage_of(check, &outage);

@@ -88,7 +88,7 @@ static void add_service_notes(const struct target *t, json_t *notes) {
  *| optimized C and C++, the file may omit a few functions, and list artificial ones named `(code from line N)`. harrow
  *| makes these adjustments because LCOV 2 would otherwise reject the counts of inlined code. */
 int hunt_code_open(struct hunt *h, struct error *e) {
-    const struct target *t = target_of(h->options.target), *selecting = selecting_target(t);
+    const struct target *t = h->options.target, *selecting = selecting_target(t);
     const struct shard *s = h->batch.shard;
     if (!h->with_code_coverage || !t->third_party) return 0;
     if (t->services.count && services_third_party_code(&t->services) == first_nodes(services_size(&t->services))) {
@@ -129,7 +129,7 @@ static const char *name_file(json_t *summary, const char *kind, bool is_wanted, 
 }
 
 static int save(const struct hunt *h, json_t *summary, const struct buffer *lcov, struct error *e) {
-    const struct target *t = target_of(h->options.target);
+    const struct target *t = h->options.target;
     const char *target = t->file ? third_party_name(t->file) : basename(t->name);
     const char *stem = text_printf("%s/coverage/%s", h->batch.store, target);
     char *json = xformat("%s.json", stem), *info = xformat("%s.info", stem);
@@ -150,7 +150,7 @@ json_t *hunt_code_result(const struct hunt *h) {
     if (!h->code) return json_null();
     json_t *summary = summarize(h, &lcov), *notes = json_object_get(summary, "notes");
     if (h->batch.real_time) json_array_append_new(notes, json_string("harrow counts blocks only in simulated time"));
-    const struct target *t = target_of(h->options.target);
+    const struct target *t = h->options.target;
     add_service_notes(t, notes);
     if (t->file && !selects_code(selecting_target(t)) &&
         json_array_size(json_object_get(summary, "packages")) > FEW_PACKAGES)

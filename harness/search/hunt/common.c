@@ -207,7 +207,7 @@ static struct run_options apply_options(const struct search *s, struct script_se
     for (size_t i = 0; i < s->chosen_count; i++) {
         const struct option *x = s->chosen[i];
         if (x->part == SETTINGS) {
-            o.target = text_printf("%s:%s=%s", o.target, x->name, x->value);
+            o.target = target_of(text_printf("%s:%s=%s", o.target->spec, x->name, x->value));
             continue;
         }
         const char *given = sets_find(sets, o.sets_count, x->name);
@@ -224,7 +224,7 @@ static bool options_work(const struct search *s) {
     struct script_set sets[2 * SETS_MAX + OPTIONS_MAX];
     struct run_options o = apply_options(s, sets);
     const struct hunt *h = s->all->hunt;
-    bool work = target_get(o.target, &(struct error){""});
+    bool work = target_load(o.target, &(struct error){""});
     for (size_t i = 0; work && i < TRIAL_SEEDS; i++) {
         struct draw d = draw_of(o, h->batch.seeds.first + i);
         work = d.parts[PARAMETERS];
@@ -240,7 +240,7 @@ static json_t *options_json(const struct search *s) {
     const struct run_options *before = &s->all->hunt->options;
     struct run_options o = apply_options(s, sets);
     struct buffer text = {0};
-    if (o.target != before->target) run_add_option(&text, "--target", o.target);
+    if (o.target != before->target) run_add_option(&text, "--target", o.target->spec);
     for (size_t i = 0; i < o.sets_count; i++)
         if (i >= before->sets_count || sets[i].value != before->sets[i].value)
             run_add_option(&text, "--set", text_printf("%s=%s", sets[i].key, sets[i].value));

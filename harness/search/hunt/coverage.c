@@ -30,7 +30,7 @@ static void count(struct counting c, uint32_t table, const char *text, bool happ
 
 struct coverage *coverage_new(const struct run_options *o) {
     struct coverage *c = xmalloc(sizeof *c);
-    c->target = target_of(o->target);
+    c->target = o->target;
     for (size_t i = 0; i < TABLES; i++) c->tables[i] = tally_new(TABLE_BYTES);
     return c;
 }

@@ -69,7 +69,7 @@ static const char *cause_of(const struct pool_report *r) {
 }
 
 static struct known_causes known_causes_of(const struct hunt *h) {
-    return third_party_known_causes(target_of(h->options.target)->file);
+    return third_party_known_causes(h->options.target->file);
 }
 
 static uint64_t hash_of_cause(const char *cause) {
@@ -277,8 +277,7 @@ static void add_commonalities(const struct hunt *h) {
 
 /* Without this folder, the hunt runs a failing seed again to store it. */
 static char *make_scratch(const struct hunt *h) {
-    if (!h->keep_going || !h->stores_causes || h->batch.real_time || target_of(h->options.target)->runs_in_process)
-        return NULL;
+    if (!h->keep_going || !h->stores_causes || h->batch.real_time || h->options.target->runs_in_process) return NULL;
     char *pattern = xformat("%s/harrow-hunt-XXXXXX", temporary_folder());
     char *path = mkdtemp(pattern) ? realpath(pattern, NULL) : NULL;
     free(pattern);
@@ -336,7 +335,7 @@ static void add_notes(struct hunt *h) {
  *| each operation, and by 20,000 for each test command. The JSON counts the runs that were cut in
  *| `seeds_over_budget`. */
 int hunt_run(struct hunt *h, struct error *e) {
-    bool is_quick = h->is_generated && target_of(h->options.target)->runs_in_process && !h->batch.real_time;
+    bool is_quick = h->is_generated && h->options.target->runs_in_process && !h->batch.real_time;
     struct pool p = {.count = h->batch.seeds.last - h->batch.seeds.first + 1,
                      .early_hang_ns = is_quick ? QUICK_RUN_HANG_NS : 0,
                      .stop_at_failure = !h->keep_going,
@@ -397,7 +396,7 @@ static json_t *causes_json(const struct pool_report *r) {
 
 static json_t *failures_json(const struct hunt *h) {
     json_t *array = json_array();
-    node_names_use(&target_of(h->options.target)->services); /* only the workers have made runs */
+    node_names_use(&h->options.target->services); /* only the workers have made runs */
     for (const struct pool_report *f = h->failures; f && f < h->failures + h->failures_count; f++) {
         uint64_t seed = h->batch.seeds.first + f->index;
         json_array_append_new(array,
@@ -447,7 +446,7 @@ static void add_application(const struct hunt *h, json_t *root) {
 static void add_cpu(const struct hunt *h, json_t *root) {
     uint64_t runs;
     json_t *cpu = coverage_cpu(h->coverage, &runs);
-    if (runs || target_of(h->options.target)->services.count) cpu_add_json(root, cpu);
+    if (runs || h->options.target->services.count) cpu_add_json(root, cpu);
     if (runs) json_object_set_new(root, "seeds_per_cpu_minute", json_real((double)runs / cpu_total_seconds(cpu) * 60));
     json_object_set_new(json_object_get(root, UNPRINTED), "cpu", cpu);
 }
@@ -515,7 +514,7 @@ json_t *hunt_json(const struct hunt *h, int *status) {
     json_t *first_seed = json_object_get(json_array_get(failures, 0), "seed");
     json_t *root = json_object();
     json_object_set_new(root, "scenario", result_text(h->options.scenario_name));
-    json_object_set_new(root, "target", json_text(h->options.target));
+    json_object_set_new(root, "target", json_text(h->options.target->spec));
     json_object_set_new(root, "mutant", json_text_or_null(h->options.mutant));
     json_object_set_new(root, "verdict", json_text(verdict_name(verdict)));
     json_object_set_new(root, "seeds_run", json_integer((json_int_t)b->totals.done));
@@ -544,7 +543,7 @@ json_t *hunt_json(const struct hunt *h, int *status) {
         root, UNPRINTED,
         json_pack("{s:I, s:I, s:o, s:o}", "first_seed", (json_int_t)b->seeds.first, "ops_ok", (json_int_t)h->ops_ok,
                   "replays", replays_of_causes(h, json_object_get(root, "causes")), "why_unknown", result_text(why)));
-    if (target_of(h->options.target)->file) add_application(h, root);
+    if (h->options.target->file) add_application(h, root);
     add_cpu(h, root);
     return root;
 }
@@ -593,7 +592,7 @@ static int run_try(struct run_options o, struct run_result *result, struct error
     int failed = mkdtemp(folder) ? 0 : error_set(e, "cannot create the directory %s: %s", folder, strerror(errno));
     if (!failed) {
         progress_show("trying the workload %s", o.scenario_name);
-        o.world = "local";
+        o.world = WORLD_LOCAL;
         o.rundb = rundb_open(folder, false, e);
         failed = !o.rundb || run_once(&o, result, e);
         rundb_close(o.rundb);
@@ -608,7 +607,7 @@ static bool serves(const struct run_options *hunt, const char *workload, struct 
     struct run_options o = {.scenario_name = workload,
                             .scenario_text = bytes_str(text),
                             .target = hunt->target,
-                            .world = "sim",
+                            .world = WORLD_SIM,
                             .mutant = hunt->mutant,
                             .seed = 1,
                             .invariants = true,
@@ -633,7 +632,7 @@ static const char *first_served(const struct run_options *o, struct furthest_try
     for (int named = 1; named >= 0; named--) /* the name of the program saves time, but proves nothing */
         for (size_t i = 0;
              i < sizeof workloads / sizeof *workloads && !(o->observers.interrupts && *o->observers.interrupts); i++)
-            if (is_named_after(target_of(o->target)->name, workloads[i]) == named && serves(o, workloads[i], furthest))
+            if (is_named_after(o->target->name, workloads[i]) == named && serves(o, workloads[i], furthest))
                 return workloads[i];
     return NULL;
 }
@@ -643,20 +642,20 @@ const char *hunt_find_workload(const struct run_options *o, struct error *e) {
     struct furthest_try furthest = {0};
     const char *found = first_served(o, &furthest);
     if (found) return found;
-    char *spec = xformat("%s:first_id=0", o->target);
+    char *spec = xformat("%s:first_id=0", o->target->spec);
     struct run_options from_0 = *o;
-    from_0.target = spec;
-    found = target_of(o->target)->counts_from_0 ? NULL : first_served(&from_0, &(struct furthest_try){0});
+    from_0.target = target_of(spec);
+    found = o->target->counts_from_0 ? NULL : first_served(&from_0, &(struct furthest_try){0});
     if (found)
         error_set(e,
                   "%s serves the workload %s only if the ids of the nodes begin at n0, as with Maelstrom's "
                   "--node-count. Here they begin at n1, so add :first_id=0 to the target",
-                  o->target, found);
+                  o->target->spec, found);
     else
         error_set(e,
                   "%s seems to serve none of Maelstrom's workloads; name one with --set workload=NAME. The best try "
                   "was %s",
-                  o->target, furthest.why.text);
+                  o->target->spec, furthest.why.text);
     free(spec);
     return NULL;
 }

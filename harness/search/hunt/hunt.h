@@ -44,7 +44,7 @@ struct hunt {
     uint64_t first_hash;        /* the trace hash of the first seed; 0 if that run did not finish */
     bool contradicts_record;    /* set by a merge: here, the first seed gives another trace than its shard recorded */
 };
-int hunt_run(struct hunt *h, struct error *e);
+[[nodiscard]] int hunt_run(struct hunt *h, struct error *e);
 /* Returns the result, and sets *status to the exit status. The unprinted part has first_seed, ops_ok, replays (a
  * command for each cause) and why_unknown. */
 json_t *hunt_json(const struct hunt *h, int *status);
@@ -70,7 +70,7 @@ struct commonalities *commonalities_new(const struct hunt *h);
 json_t *commonalities_of(struct commonalities *c, const bool *has_cause);
 void commonalities_free(struct commonalities *c);
 
-int hunt_code_open(struct hunt *h, struct error *e); /* sets h->code */
+[[nodiscard]] int hunt_code_open(struct hunt *h, struct error *e); /* sets h->code */
 /* Saves the code coverage in the store, and returns it with shorter lists; or JSON null if it was not measured. */
 json_t *hunt_code_result(const struct hunt *h);
 

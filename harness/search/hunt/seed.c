@@ -64,7 +64,7 @@ bool hunt_store_run(const struct hunt *h, const char *cause, const volatile sig_
         add_known(&result, out);
         out->trace_lines = traced.lines;
     } else if (*result.run_id) {
-        rundb_remove(o.rundb, result.run_id, &e); /* it is not the run that failed */
+        (void)rundb_remove(o.rundb, result.run_id, &e); /* it is not the run that failed */
     }
     if (trace) move_trace(trace, h->batch.store, out);
 
@@ -76,7 +76,7 @@ bool hunt_store_run(const struct hunt *h, const char *cause, const volatile sig_
 }
 
 void hunt_take_second_run(const struct hunt *h, const struct pool_report *second, struct pool_report *first) {
-    bool hashed = !target_of(h->options.target)->runs_in_process; /* bundled targets are hunted without a hash */
+    bool hashed = !h->options.target->runs_in_process; /* bundled targets are hunted without a hash */
     first->differs = hashed ? second->trace_hash != first->trace_hash
                             : second->events != first->events || second->verdict != first->verdict;
     first->repeated = true;
@@ -135,7 +135,7 @@ static bool prefer_unwatched(const struct hunt *h, struct pool_report second, st
 static void remove_run(const struct hunt *h, struct pool_report *r) {
     struct error ignored; /* the run then only takes space */
     struct rundb *s = *r->run ? rundb_open(h->batch.store, false, &ignored) : NULL;
-    if (s) rundb_remove(s, r->run, &ignored);
+    if (s) (void)rundb_remove(s, r->run, &ignored);
     rundb_close(s);
     *r->run = 0;
 }
@@ -173,7 +173,7 @@ static void confirm_if_first(const struct hunt *h, const volatile sig_atomic_t *
 /* Without a time limit, the hunt does this at its end, and only if no seed has failed. */
 static void repeat_first_seed(const struct hunt *h, const volatile sig_atomic_t *interrupted, struct pool_report *r) {
     struct pool_report second = {.index = r->index};
-    if (r->index || r->is_over_budget || !h->batch.for_ns || target_of(h->options.target)->runs_in_process) return;
+    if (r->index || r->is_over_budget || !h->batch.for_ns || h->options.target->runs_in_process) return;
     pool_announce(r, true);
     r->differs = run_plainly(h, interrupted, &second) && second.trace_hash != r->trace_hash;
 }
@@ -264,7 +264,7 @@ void hunt_run_seed(void *hunt, uint64_t index, const volatile sig_atomic_t *inte
         snprintf(out->undecided, sizeof out->undecided, "start: a known crash kept the cluster from starting");
     }
 
-    if (out->failed_start && !out->known && !out->interrupted && target_of(o.target)->file) {
+    if (out->failed_start && !out->known && !out->interrupted && o.target->file) {
         store_failed_start(h, interrupted, out);
         out->refused = true; /* the other seeds would fare no better */
         history = NULL;

@@ -88,10 +88,9 @@ static bool has_byzantine_nodes(const struct plan *p) {
 }
 
 static uint32_t count_founder_pairs(const struct plan *p) {
-    if (target_of(p->origin->options.target)->services.count) return 0; /* the target fixes their nodes */
+    if (p->origin->options.target->services.count) return 0; /* the target fixes their nodes */
     /* A smaller cluster tolerates fewer Byzantine nodes, so it could fail without the bug. */
-    if (has_byzantine_nodes(p) && target_byzantine_max(target_of(p->origin->options.target), plan_founders(p)))
-        return 0;
+    if (has_byzantine_nodes(p) && target_byzantine_max(p->origin->options.target, plan_founders(p))) return 0;
     return plan_is_standalone(p) && plan_founders(p) > FOUNDERS_MIN ? plan_founders(p) * plan_founders(p) : 0;
 }
 
@@ -256,7 +255,7 @@ static uint32_t count_spans(const struct plan *p) {
 }
 
 static bool use_stable_random(struct plan *p, uint32_t n) {
-    if (n > 0 || p->world.stable || !target_of(p->origin->options.target)->runs_in_process) return false;
+    if (n > 0 || p->world.stable || !p->origin->options.target->runs_in_process) return false;
     return p->world.stable = true;
 }
 

@@ -25,7 +25,7 @@ static bool fits_any_node(const struct fault_spec *s) {
 static bool can_move_faults(const struct plan *p) {
     for (const struct journal_event *e = p->events; e < plan_events_end(p); e++)
         if (!fits_any_node(&e->spec)) return false;
-    return p->events_count && !p->world.spares && !target_of(p->origin->options.target)->services.count;
+    return p->events_count && !p->world.spares && !p->origin->options.target->services.count;
 }
 
 /* Runs the plan, and returns it with the events of that run, which know their leaders. Sets *events to its cost. */

@@ -181,7 +181,7 @@ static void add_message_fault(void *ctx, const struct trace_note *n) {
 }
 
 bool plan_split_message_faults(struct plan *p) {
-    if (!target_of(p->origin->options.target)->runs_in_process) return false;
+    if (!p->origin->options.target->runs_in_process) return false;
     struct message_search x = {.plan = p};
     struct buffer text = {0};
     struct run_options o = plan_write(p, &text);

@@ -139,7 +139,7 @@ static void put_field(struct buffer *out, const struct plan *p, const struct fau
 }
 
 static void put_event(struct buffer *out, const struct plan *p, const struct journal_event *e) {
-    const struct services *services = &target_of(p->origin->options.target)->services;
+    const struct services *services = &p->origin->options.target->services;
     buffer_printf(out, "    { \"%s\"", e->transfer ? "transfer" : fault_kinds[e->spec.kind].name);
     put_time(out, p, ", at = ", e->at_ns);
     if (e->moment[0]) {
@@ -215,7 +215,7 @@ static void put_workload(struct buffer *out, const struct plan *p) {
         unsigned long key = op->key == NO_STRING ? 0 : strtoul(history_text(p->origin->history, op->key) + 1, NULL, 10);
         if (key >= keys) keys = key + 1;
     }
-    const struct target *t = target_of(p->origin->options.target);
+    const struct target *t = p->origin->options.target;
     bool has_registers = !t->maelstrom_workloads && target_supports(t, "read") && target_supports(t, "write");
     if (p->has_ops && p->ops_count == 0 && has_registers) {
         buffer_printf(out, "  workload = register { keys = 1 },\n");
@@ -340,7 +340,7 @@ static struct bytes scenario_to_embed(const struct plan *p) {
 }
 
 static void embed_scenario(struct buffer *out, struct bytes text) {
-    lua_source(&text, NULL);
+    (void)lua_source(&text, NULL);
     buffer_printf(out, ORIGINAL_BEGIN);
     put_without_pragmas(out, text);
     buffer_printf(out, ORIGINAL_END);
@@ -400,7 +400,7 @@ static void put_path(struct buffer *out, const char *directory, const char *part
 
 /* Returns the target for the pragma, which the caller frees. Its file, `bin` and `image` can be paths. */
 static char *pinned_target(const struct plan *p) {
-    const char *given = p->origin->options.target, *spec = target_reachable_spec(given);
+    const char *given = p->origin->options.target->spec, *spec = target_reachable_spec(given);
     char *directory = p->test_path ? absolute_folder_of(p->test_path) : NULL;
     struct buffer out = {0};
     for (const char *at = spec; *at; at += *at == ':') {
@@ -436,7 +436,7 @@ static void put_check_directory(struct buffer *out, const struct plan *p) {
 
 static void put_pragma(struct buffer *out, const struct plan *p, struct run_options o) {
     char *target = pinned_target(p);
-    o.target = target;
+    o.target = target_named(target);
     pragma_write(&o, p->origin->script, out);
     free(target);
 }
@@ -464,7 +464,7 @@ struct run_options plan_write(const struct plan *p, struct buffer *out) {
     if (!standalone) put_check_directory(out, p);
     if (!standalone)
         buffer_printf(out, "  %s = %u,\n", slots, p->world.spares); /* the default depends on the nemeses */
-    if (!standalone && p->origin->scenario->needs & NEEDS_DISKS && !target_of(o.target)->runs_in_process)
+    if (!standalone && p->origin->scenario->needs & NEEDS_DISKS && !o.target->runs_in_process)
         buffer_printf(out, "  disk_faults = true,\n");
     if (!standalone && p->origin->scenario->needs & NEEDS_NAMES) buffer_printf(out, "  name_faults = true,\n");
     put_switch(out, p, SETTING_EXTRA_READS, p->world.extra_reads);

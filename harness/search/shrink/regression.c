@@ -63,7 +63,7 @@ struct contest {
 };
 
 static struct budget budget_of(const struct plan *p, uint64_t runs_max) {
-    struct budget b = target_of(p->origin->options.target)->runs_in_process ? in_process : of_programs;
+    struct budget b = p->origin->options.target->runs_in_process ? in_process : of_programs;
     if (runs_max) b.limit = (struct effort){MIN(runs_max, RUNS_MAX), UINT64_MAX};
     b.is_in_cpu_time &= !runs_max;
     return b;
@@ -151,7 +151,8 @@ static bool run_round(struct contest *c) {
                         .ctx = c};
     for (size_t i = 0; i < c->count; i++) pool.count += c->trials[i].due;
     uint64_t runs = c->spent.runs + pool.count, cpu_before_ns = ended_children_ns();
-    if (pool.count && !interrupt_count) pool_run(&pool, NULL);
+    struct error e;
+    if (pool.count && !interrupt_count && pool_run(&pool, &e)) fprintf(stderr, "note: %s\n", e.text);
     c->spent_cpu_ns += ended_children_ns() - cpu_before_ns;
     calibrate_budget(c);
     for (size_t i = 0; i < c->count; i++) c->trials[i].started += c->trials[i].due;

@@ -362,8 +362,7 @@ void shrunk_free(struct shrunk *s) {
 }
 
 int shrink(const struct run_options *o, const struct shrink_options *how, struct shrunk *out, struct error *e) {
-    struct search s = {
-        .how = how, .limit = {how->runs_max, UINT64_MAX}, .expensive = !target_of(o->target)->runs_in_process};
+    struct search s = {.how = how, .limit = {how->runs_max, UINT64_MAX}, .expensive = !o->target->runs_in_process};
     s.start_wall_ns = monotonic_ns();
     bool again = true;
     *out = (struct shrunk){0};

@@ -70,12 +70,12 @@ static char *baseline_folder(const char *path, json_t *baseline) {
 
 /* A setting in a list of targets may go to the scenario, as in raft,raft:reads=lease. The two still need two keys. */
 static const char *target_in_key(const struct test *t) {
-    return t->target && strchr(t->target, ':') ? t->target : t->options.target;
+    return t->target && strchr(t->target, ':') ? t->target : t->options.target->spec;
 }
 
 /* Returns the key of a test with this path. A JSON key must be UTF-8; if the path is not, its key is ASCII. */
 static char *format_key(const char *path, const struct test *t) {
-    char *key = xformat("%s on %s in the %s world", path, target_in_key(t), t->options.world);
+    char *key = xformat("%s on %s in the %s world", path, target_in_key(t), world_names[t->options.world]);
     json_t *utf8 = json_string(key);
     for (char *c = key; *c && !utf8; c++)
         if ((unsigned char)*c >= 0x80) *c = '?';

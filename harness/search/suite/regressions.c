@@ -80,7 +80,7 @@ static void describe_other_causes(const struct test *t, struct buffer *out) {
 void regression_describe(const struct test *t, struct buffer *out) {
     const struct regression *r = &t->regression;
     if (!r->cause || t->error) return;
-    if (target_of(t->options.target)->has_own_folder) buffer_printf(out, "target: %s\n", t->options.target);
+    if (t->options.target->has_own_folder) buffer_printf(out, "target: %s\n", t->options.target->spec);
     buffer_printf(out, "cause: %s\n", cause_label(r->cause).text);
     if (r->tried)
         buffer_printf(out, "This cause failed %u of %u seeds when the test was written, and %lu of %lu now.\n",

@@ -59,7 +59,7 @@ static struct test *load_test(struct suite *s, const char *file, const struct ru
     choose_seeds(s, t);
 
     struct script *loaded;
-    if (scenario_check(&t->options, &loaded, &e) || !target_get(t->options.target, &e)) t->error = xstrdup(e.text);
+    if (scenario_check(&t->options, &loaded, &e) || !target_load(t->options.target, &e)) t->error = xstrdup(e.text);
     if (!t->error && script_scenario(loaded)->regression.cause)
         regression_load(s, t, &script_scenario(loaded)->regression);
     if (!t->error && s->baseline) /* other seeds may draw other limits */
@@ -74,19 +74,21 @@ static struct test *load_test(struct suite *s, const char *file, const struct ru
 /* If the scenario expects to catch a mutant, adds a test with that mutant, unless --mutant or --target excludes it. */
 static void add_expectation(struct suite *s, struct test *t, const struct expectation *x) {
     const struct mutant *m = mutant_find(x->mutant);
-    bool on_target = !*x->target || strcmp(x->target, t->options.target) == 0;
+    bool on_target = !*x->target || strcmp(x->target, t->options.target->spec) == 0;
     if (*x->mutant && !m) {
         t->error = xformat("%s: expect: there is no mutant \"%s\"; `harrow mutants` lists them", t->file, x->mutant);
     } else if (!on_target) {
-        fprintf(stderr, "left out what %s expects of %s: the target is %s\n", t->file, x->target, t->options.target);
+        fprintf(stderr, "left out what %s expects of %s: the target is %s\n", t->file, x->target,
+                t->options.target->spec);
     } else if (strcmp(x->mutant, t->options.mutant) == 0) {
         if (!t->expected) t->expected = xstrdup(x->check);
     } else if (m && !s->batch.request.options.mutant) {
         struct run_request with_mutant = s->batch.request;
         const struct protocol *p;
         with_mutant.options.mutant = m->id;
-        if (with_mutant.options.target && target_find(t->options.target, m->id, &p, &m, NULL)) {
-            fprintf(stderr, "left out %s with %s: %s has no such mutant\n", t->file, x->mutant, t->options.target);
+        if (with_mutant.options.target && target_find(t->options.target->spec, m->id, &p, &m, NULL)) {
+            fprintf(stderr, "left out %s with %s: %s has no such mutant\n", t->file, x->mutant,
+                    t->options.target->spec);
             return;
         }
         struct test *planted = load_test(s, t->file, &with_mutant, NULL);
@@ -117,7 +119,7 @@ static void test_free(struct test *t) {
 
 /* Returns what a refused run needed, if the test's target or backend lacks that; or NULL. The caller frees it. */
 static char *need_of_refusal(const struct test *t, const struct pool_report *r) {
-    uint64_t lacking = run_lacks(&t->options, target_of(t->options.target), r->refused_needs);
+    capability_mask lacking = run_lacks(&t->options, t->options.target, r->refused_needs);
     if (lacking) return xstrdup(capability_first(lacking)->name);
     return t->has_few_nodes && !r->failed_start ? xformat("at least %u nodes", USUAL_NODES_MIN) : NULL;
 }
@@ -138,7 +140,7 @@ static char *unmet_need(const struct test *t, struct script *script) {
 /* Returns a setting that the scenario needs and the target lacks, as unmet_need does. If the scenario does not even
  * load without it, that is its own error, unless the command line has chosen the target. */
 static char *unmet_setting(const struct suite *s, const struct test *t, struct script *script) {
-    if (!t->options.target || !target_get(t->options.target, &(struct error){""})) return NULL;
+    if (!t->options.target || !target_load(t->options.target, &(struct error){""})) return NULL;
     if (t->error && !s->batch.request.options.target) return NULL;
     char *of_failed_load = script ? NULL : run_lacked_setting(&t->options);
     const char *name = script ? script_scenario(script)->lacked_setting : of_failed_load;
@@ -183,7 +185,7 @@ static bool later_seed_can_run(const struct test *t) {
 static void leave_out(struct suite *s, struct test *t, const char *need) {
     if (!s->left_out) s->left_out = json_array();
     json_array_append_new(s->left_out, json_pack("{s:o, s:o, s:o}", "scenario", result_text(t->file), "target",
-                                                 result_text(t->target ? t->target : t->options.target), "needs",
+                                                 result_text(t->target ? t->target : t->options.target->spec), "needs",
                                                  result_text(need)));
     fprintf(stderr, "left out %s%s%s: it needs %s\n", t->file, t->target ? " on " : "", t->target ? t->target : "",
             need);
@@ -330,7 +332,7 @@ static int add_arguments_for_each_target(struct suite *s, const char *const *pat
         if (check_target(s, list.names[i], e)) return -1;
 
     for (size_t i = 0; i < list.count; i++) {
-        s->batch.request.options.target = s->loading_for = list.names[i];
+        s->batch.request.options.target = target_named(s->loading_for = list.names[i]);
         add_arguments(s, paths, count);
     }
     for (struct test **t = s->tests; t < s->tests + s->count; t++) {

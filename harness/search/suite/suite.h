@@ -147,13 +147,13 @@ bool regression_lacks_seeds(const struct suite *s, const struct test *t);
 json_t *regression_json(const struct test *t); /* null for another test */
 void regression_describe(const struct test *t, struct buffer *out);
 
-int baseline_load(struct suite *s, struct error *e);
+[[nodiscard]] int baseline_load(struct suite *s, struct error *e);
 void baseline_free_test(struct test *t);
 void baseline_prepare(struct suite *s);                                                /* before the workers start */
 void baseline_share_run(const struct test *t, uint32_t run, const struct measured *m); /* in a worker */
 void baseline_add_run(struct test *t, const struct pool_report *r);
 json_t *baseline_medians(const struct test *t);
-int baseline_compare(struct suite *s, struct error *e);            /* compares the tests, and saves the new ones */
+[[nodiscard]] int baseline_compare(struct suite *s, struct error *e); /* compares the tests, and saves the new ones */
 void baseline_describe(const struct suite *s, struct buffer *out); /* appends a summary; call baseline_compare first */
 
 /* Stores the valid run that is most typical in `figures`, a bit for each key figure, and returns its latency_summary or

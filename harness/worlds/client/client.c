@@ -15,7 +15,7 @@ static uint32_t equal_replies(const struct protocol *p, const struct mutant *m, 
 
 struct client_rules client_rules_of(const struct world_config *c, const struct world *w) {
     const struct mutant *m = c->mutant && *c->mutant ? mutant_find(c->mutant) : NULL;
-    const struct target *t = target_of(target_for_mutant(c->target ? c->target : "", c->mutant));
+    const struct target *t = target_for_mutant(target_of(c->target ? c->target : ""), c->mutant);
     uint64_t pause_max_ns = c->op_timeout_ns / 4; /* so an operation gets several tries */
     if (pause_max_ns == 0 || pause_max_ns > PAUSE_MAX_NS) pause_max_ns = PAUSE_MAX_NS;
     return (struct client_rules){.nodes = c->nodes,

@@ -8,19 +8,19 @@
 #include "harness/worlds/world.h"
 #include "targets/node/replica.h"
 
-enum client_state { CLIENT_IDLE, CLIENT_OPENING, CLIENT_BUSY };
+enum client_state : uint8_t { CLIENT_IDLE, CLIENT_OPENING, CLIENT_BUSY };
 
 struct client {
-    uint8_t state;              /* enum client_state */
+    enum client_state state;
     uint8_t node;               /* the node that the client currently asks */
     uint8_t nearest[NODES_MAX]; /* all nodes, in the order in which to try them, from the client's own node */
     bool hinted;                /* another node named the current one as the leader */
     uint64_t seen_index;        /* the highest index in an answer */
     bool ambiguous;             /* an unanswered try may have reached the log */
     bool reads_only;
-    bool pinned;     /* the current operation may go only to the client's own node */
-    uint8_t through; /* world_op.through of the current operation; 0: any node */
-    uint8_t outcome; /* enum try_outcome of the last try */
+    bool pinned;              /* the current operation may go only to the client's own node */
+    uint8_t through;          /* world_op.through of the current operation; 0: any node */
+    enum try_outcome outcome; /* of the last try */
     uint32_t tries;
     bool turned_away;  /* the node was too busy for the last try, and has asked the client to wait */
     uint64_t pause_ns; /* between tries while the store is overloaded; otherwise 0 */

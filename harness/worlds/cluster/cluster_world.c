@@ -373,7 +373,8 @@ struct world *cluster_new_with(const struct world_config *config, struct world_c
                                const struct target *target, const struct driver *driver, struct error *e) {
     struct cluster *c = xcalloc(1, sizeof *c);
     c->world = (struct world){.ops = &cluster_ops, .caller = caller};
-    c->world.discards_disks = secrets_exist(); /* if the cluster does not start, the run cannot say so */
+    /* If the cluster does not start, the run cannot decide this later. */
+    c->world.discards_disks = secrets_exist() && !config->output.keeps_disks;
     world_begin(&c->world, config);
     c->world.partial_order = target->partial_order;
     c->world.several_leaders = target->several_leaders;

@@ -208,7 +208,7 @@ struct cluster {
 /* Like cluster_new, but takes the target and the driver as arguments. Tests use it. */
 struct world *cluster_new_with(const struct world_config *config, struct world_caller caller, host_maker *make_host,
                                const struct target *target, const struct driver *driver, struct error *e);
-int cluster_open_host(struct cluster *c, host_maker *make_host, struct error *e);
+[[nodiscard]] int cluster_open_host(struct cluster *c, host_maker *make_host, struct error *e);
 void cluster_violate(struct cluster *c, const char *invariant, const char *format, ...) PRINTF_LIKE(3, 4);
 void cluster_set_timer(struct cluster *c, uint64_t host_ns, enum cluster_timer kind, uint32_t id);
 
@@ -241,10 +241,11 @@ static inline const struct target *node_service(const struct cluster *c, uint8_t
 }
 
 /* supervisor.c */
-int supervisor_start_all(struct cluster *c, struct error *e);    /* returns when the run can begin */
-int supervisor_check_starts(struct cluster *c, struct error *e); /* fails if harrow has given up on a node */
-void supervisor_halt(struct cluster *c, const char *why);        /* ends the run, with this note */
-int node_add_program(struct cluster *c, uint8_t node, const char *name, struct error *e);
+[[nodiscard]] int supervisor_start_all(struct cluster *c, struct error *e); /* returns when the run can begin */
+[[nodiscard]] int supervisor_check_starts(struct cluster *c,
+                                          struct error *e); /* fails if harrow has given up on a node */
+void supervisor_halt(struct cluster *c, const char *why);   /* ends the run, with this note */
+[[nodiscard]] int node_add_program(struct cluster *c, uint8_t node, const char *name, struct error *e);
 uint32_t programs_named(const struct node *n, const char *name); /* returns a mask; "" means all */
 struct program_prefix {
     char text[PROGRAM_NAME_MAX + 1];
@@ -260,7 +261,8 @@ void node_on_crash(void *cluster, uint8_t node, uint8_t program, const struct pr
 /* Returns the mask of the running programs, after it has handled exits that the host has not reported yet. */
 uint32_t node_still_runs(struct cluster *c, uint8_t node);
 void nodes_kill(struct cluster *c, uint32_t nodes, uint32_t programs);
-int node_set_power(struct cluster *c, uint8_t node, bool on, struct error *e); /* a start switches it on */
+[[nodiscard]] int node_set_power(struct cluster *c, uint8_t node, bool on,
+                                 struct error *e); /* a start switches it on */
 /* A service with `stop_grace` keeps that time even if its fault ends earlier, and is not up while it shuts down. */
 bool node_has_own_grace(const struct cluster *c, uint8_t node);
 bool node_is_draining(const struct cluster *c, uint8_t node);
@@ -298,14 +300,14 @@ void overlap_on_timer(struct cluster *c, uint8_t number);
 extern const struct fault_ops cluster_fault_ops; /* faults.c */
 
 /* addresses.c */
-int addresses_check_fault(const struct cluster *c, const struct fault_spec *spec, struct error *e);
+[[nodiscard]] int addresses_check_fault(const struct cluster *c, const struct fault_spec *spec, struct error *e);
 bool node_move(void *cluster, uint8_t node, const struct fault_spec *spec);
 void addresses_update_names(struct cluster *c);  /* for TIMER_NAMES, the recovery, and each start or stop of a node */
 void addresses_update_routes(struct cluster *c); /* call it whenever a node may have become ready or unready */
 void addresses_poll_routes(struct cluster *c);   /* for TIMER_ROUTES, which the first call starts */
 
 /* twins.c */
-int twin_start(void *cluster, uint8_t slot, bool is_empty, struct error *e);
+[[nodiscard]] int twin_start(void *cluster, uint8_t slot, bool is_empty, struct error *e);
 void twin_stop(void *cluster, uint8_t slot);
 void twins_update_routes(struct cluster *c); /* call it when a fault has begun or ended */
 struct fault_evidence twin_evidence(const struct cluster *c, uint8_t node, bool at_end);
@@ -322,7 +324,7 @@ third_party_on_done cluster_clients_on_done; /* takes the cluster as its context
 
 /* inside.c; see docs/reference/target-file.md. The functions that the cluster calls for every target do nothing for a
  * bundled one. */
-int inside_open(struct cluster *c, struct error *e);
+[[nodiscard]] int inside_open(struct cluster *c, struct error *e);
 void inside_close(struct cluster *c);
 /* Call it before each start of a program. Follows its log and its assertions, and returns `env` with the variables of
  * the SDKs. The caller frees the array. */
@@ -342,7 +344,8 @@ struct command_assertions *inside_follow_command(const char *folder, struct test
 void inside_read_command(struct cluster *c, struct command_assertions *a);
 void inside_finish_command(struct cluster *c, struct command_assertions *a); /* reads the rest, and frees `a` */
 
-int inside_wake_at_moment(struct world *w, const char *moment, uint32_t nodes, uint64_t tag, struct error *e);
+[[nodiscard]] int inside_wake_at_moment(struct world *w, const char *moment, uint32_t nodes, uint64_t tag,
+                                        struct error *e);
 void inside_on_moment(struct cluster *c, uint8_t node, const char *moment);
 /* A node program also has the moments that consist of an event and a message's type, or a part of a log line. They
  * count only while a nemesis waits for them. */
@@ -377,7 +380,7 @@ bool log_line_is_error(const char *line);
 bool log_line_is_fatal(const char *line);
 
 /* log_times.c */
-int log_times_open(struct cluster *c, struct error *e);
+[[nodiscard]] int log_times_open(struct cluster *c, struct error *e);
 void log_times_read(struct cluster *c);
 void log_times_read_node(struct cluster *c, uint8_t node, uint64_t time_ns); /* gives the new lines this time */
 /* Adds a line that is in no log, and empties `text`. Call it only if c->log_times is set. */

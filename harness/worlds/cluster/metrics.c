@@ -25,7 +25,7 @@
 void metrics_begin(struct cluster *c) {
     struct host *h = c->host;
     if (!c->config.metrics.count) return;
-    if (!c->metrics_file || !third_party_has(c->metrics_file, "metrics")) {
+    if (!c->metrics_file || !third_party_has(c->metrics_file, TARGET_METRICS)) {
         world_note_printf(&c->world, NOTE_NO_METRICS, "no metrics were recorded, because %s",
                           c->metrics_file ? "the target file has no function `metrics`"
                                           : "a node program has no metrics endpoint");

@@ -48,9 +48,11 @@ struct pod {
 /* pods.c. These also accept nodes that are not pods. */
 const struct pod_options *pod_options_of(const struct cluster *c, uint8_t node); /* or NULL */
 uint8_t pod_awaited_by(const struct cluster *c, uint8_t node); /* whose turn comes before its creation, or NODE_NONE */
-int pod_add_containers(struct cluster *c, uint8_t node, struct error *e); /* makes them the node's programs */
+[[nodiscard]] int pod_add_containers(struct cluster *c, uint8_t node,
+                                     struct error *e); /* makes them the node's programs */
 bool pod_may_start(const struct cluster *c, uint8_t node, uint8_t program);
-int pod_before_start(struct cluster *c, uint8_t node, struct error *e); /* creates the pod, unless it exists */
+[[nodiscard]] int pod_before_start(struct cluster *c, uint8_t node,
+                                   struct error *e); /* creates the pod, unless it exists */
 void pod_on_started(struct cluster *c, uint8_t node, uint8_t program);
 void pod_on_stopped(struct cluster *c, uint8_t node, uint8_t program);
 void pod_on_kill_fault(struct cluster *c, uint8_t node, const struct fault_spec *spec); /* before it stops anything */

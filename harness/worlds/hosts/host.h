@@ -240,13 +240,15 @@ void host_init(struct host *h, const struct host_ops *ops, const struct host_use
 void host_end_stream_fault(struct host *h, struct active_fault *f, struct stream_outcome outcome);
 /* Gives the node's file system the active faults that name files, each as `adapt` returns it. That may be NULL. */
 void host_set_file_faults(struct host *h, uint8_t node, struct disk_condition (*adapt)(struct disk_condition c));
-int host_make_folder(const char *path, struct error *e);
+[[nodiscard]] int host_make_folder(const char *path, struct error *e);
 /* Creates the folder `data` if the target needs it, and mounts the node's disk if the layout has one. */
-int host_make_disk(struct host *h, uint8_t node, struct error *e);
-int host_open_log_file(struct host_log *log, char *path, struct error *e);            /* takes over `path` */
-int host_open_log(struct host *h, uint8_t node, const char *folder, struct error *e); /* opens FOLDER/nN/log */
+[[nodiscard]] int host_make_disk(struct host *h, uint8_t node, struct error *e);
+[[nodiscard]] int host_open_log_file(struct host_log *log, char *path, struct error *e); /* takes over `path` */
+[[nodiscard]] int host_open_log(struct host *h, uint8_t node, const char *folder,
+                                struct error *e); /* opens FOLDER/nN/log */
 /* Opens NAME.log beside the node's log, and writes a line into the node's log that says so. */
-int host_open_program_log(struct host *h, uint8_t node, uint8_t program, const char *name, struct error *e);
+[[nodiscard]] int host_open_program_log(struct host *h, uint8_t node, uint8_t program, const char *name,
+                                        struct error *e);
 int host_disk_error(const struct host *h); /* returns the errno of a real I/O error under a node's disk, or 0 */
 /* Closes the nodes' logs and disks, and saves the list of programs; see programs_save for `temporary`. */
 void host_close_nodes(struct host *h, const char *temporary);
@@ -263,8 +265,8 @@ bool host_is_init(const struct host *h, uint8_t node, const struct host_program 
 const struct host_container *host_use_container(struct host *h, uint8_t node, const struct host_program *p,
                                                 struct error *e);
 /* Gives the later containers of a pod another host name. Call it while no program of the node runs. */
-int host_rename(struct host *h, uint8_t node, const char *name, struct error *e);
-int host_reboot(struct host *h, uint8_t node, bool keeps_layer, struct error *e);
+[[nodiscard]] int host_rename(struct host *h, uint8_t node, const char *name, struct error *e);
+[[nodiscard]] int host_reboot(struct host *h, uint8_t node, bool keeps_layer, struct error *e);
 void host_sync_volumes(struct host *h); /* call it when the run begins */
 void host_close_container(struct host *h, uint8_t node);
 
@@ -296,8 +298,9 @@ char *host_slot_path(const struct host *h, uint8_t slot);
 void host_free_names(struct host *h); /* the last step of host_ops.free */
 
 /* log_pipe.c */
-int host_log_pipe(struct host_log *log, struct error *e); /* returns a descriptor that leads to the log, or -1 */
-int host_seal_log(struct host_log *log, struct error *e);
+[[nodiscard]] int host_log_pipe(struct host_log *log,
+                                struct error *e); /* returns a descriptor that leads to the log, or -1 */
+[[nodiscard]] int host_seal_log(struct host_log *log, struct error *e);
 void host_flush_logs(const struct host *h, uint8_t node); /* afterwards, the logs have all that the node has printed */
 void host_trim_log(const struct host_log *log);           /* frees the memory of a sealed log before its tail */
 /* Completes the file, and discards later output. Closes the log and returns true, unless a program still has its pipe

@@ -33,7 +33,7 @@ void programs_add_file(struct programs *all, int fd, const char *folder); /* onl
 void programs_save(const struct programs *all, const char *folder, const char *temporary, const char *here,
                    bool is_private);
 /* Returns whether a program of the run in `folder` has changed, or PATH leads to another one. `how` may be NULL. */
-bool programs_changed(const char *folder, struct error *how);
+[[nodiscard]] bool programs_changed(const char *folder, struct error *how);
 /* Returns whether the target of the run in `folder` was in another folder than `here`. Sets `path` to it. Programs see
  * that path. Its length shifts their heap, and OpenSSL mixes an address in the heap into its random numbers. */
 bool programs_moved(const char *folder, const char *here, char path[PATH_MAX]);

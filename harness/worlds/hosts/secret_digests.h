@@ -10,7 +10,7 @@
 #define SECRET_DIGESTS_FILE "secrets.json"
 
 /* Writes the file into a run's folder, unless the set is empty. */
-int secret_digests_save(const struct secret_set *s, const char *folder, struct error *e);
+[[nodiscard]] int secret_digests_save(const struct secret_set *s, const char *folder, struct error *e);
 
 enum secrets_change {
     SECRETS_SAME, /* also if the run has no digests */

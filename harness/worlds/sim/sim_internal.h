@@ -362,12 +362,12 @@ void members_on_crash(struct sim *s, uint8_t node); /* breaks the connections of
 void members_request_text(const struct frame *f, char *out, size_t size);
 
 /* twins.c */
-int sim_start_twin(void *sim, uint8_t slot, bool is_empty, struct error *e);
+[[nodiscard]] int sim_start_twin(void *sim, uint8_t slot, bool is_empty, struct error *e);
 void sim_stop_twin(void *sim, uint8_t slot);
 void sim_send_to_copies(struct sim *s, uint32_t frame); /* network_send_direct for a run that may have twins */
 
 /* lies.c */
-int lies_check_rule(const struct sim *s, const struct fault_spec *spec, struct error *e);
+[[nodiscard]] int lies_check_rule(const struct sim *s, const struct fault_spec *spec, struct error *e);
 void lies_add_liars(struct sim *s, uint32_t nodes);
 void lies_send(struct sim *s, uint32_t frame); /* network_send for a run that has Byzantine nodes */
 void lies_forget(struct sim *s);

@@ -47,13 +47,13 @@ static inline uint32_t order_mask(const struct order *o) {
 /* Four bits for each node's number plus one, with the head in the lowest. */
 uint64_t order_pack(const struct order *o);
 
-enum chain_message_kind {
+enum chain_message_kind : uint8_t {
 #define MESSAGE(code, constant, ...) constant = code,
 #include "targets/protocols/chain/messages.def"
 };
 
 struct chain_message {
-    uint8_t kind;
+    enum chain_message_kind kind;
     bool pre_vote;  /* VOTE_* */
     bool success;   /* VOTE_REPLY: granted; ACK: not refused; SNAPSHOT_REPLY: whole */
     bool failed;    /* STATUS: this tail cannot serve queries */

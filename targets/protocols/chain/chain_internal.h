@@ -35,7 +35,8 @@ struct chain_node {
     uint64_t meta_written, written; /* `written`: the last durable write */
     uint64_t restart_epoch;         /* that was on the disk at the start */
 
-    uint8_t role, head;  /* the head is the leader */
+    enum role role;
+    uint8_t head;        /* the head is the leader */
     struct order order;  /* this epoch's chain; empty while unknown, and on a head that has stepped down */
     uint64_t began_ns;   /* when it learned this chain */
     uint64_t contact_ns; /* of the last heartbeat */

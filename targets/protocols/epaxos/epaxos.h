@@ -64,7 +64,7 @@ static inline uint32_t epaxos_reach(const struct epaxos_attributes *at, uint8_t 
     return at->has_weak && at->weak[replica] > at->deps[replica] ? at->weak[replica] : at->deps[replica];
 }
 
-enum epaxos_status {
+enum epaxos_status : uint8_t {
     EPAXOS_NONE,        /* unknown, or only promised */
     EPAXOS_TRIED,       /* known only from a recovery's TryPreAccept */
     EPAXOS_PREACCEPTED, /* in ballot 0 */
@@ -73,14 +73,14 @@ enum epaxos_status {
     EPAXOS_EXECUTED,
 };
 
-enum epaxos_message_kind {
+enum epaxos_message_kind : uint8_t {
 #define MESSAGE(code, constant, ...) constant = code,
 #include "targets/protocols/epaxos/messages.def"
 };
 
 /* messages.def lists the fields of each kind. All others are zero. */
 struct epaxos_message {
-    uint8_t kind;
+    enum epaxos_message_kind kind;
     bool original;          /* attributes are still those of the command leader */
     bool refused;           /* *_REPLY: the sender has promised `ballot` to another replica */
     bool conflict;          /* TRY_PREACCEPT_REPLY: a command interferes, and neither depends on the other */
@@ -94,8 +94,8 @@ struct epaxos_message {
         bool last; /* SNAPSHOT_CHUNK */
         bool takes_batches; /* all other kinds: always set, because nodes of 0.7.0 read it */
     };
-    uint8_t status; /* PREPARE_REPLY */
-    uint8_t entry_kind;
+    enum epaxos_status status; /* PREPARE_REPLY */
+    enum entry_kind entry_kind;
     uint16_t leaders; /* TRY_PREACCEPT_REPLY: mask of the leaders of the conflicting commands */
     uint32_t ballot, accepted, count;
     struct epaxos_id id;
@@ -114,7 +114,8 @@ bool epaxos_message_decode(struct bytes b, uint8_t nodes, struct epaxos_message 
 /* A record of the redo log, with the durable state of an instance. The last record wins. */
 struct epaxos_record {
     struct epaxos_id id;
-    uint8_t status, entry_kind;
+    enum epaxos_status status;
+    enum entry_kind entry_kind;
     bool original, fast;            /* fast: committed by its leader without an accept round */
     bool has_command, knows_leader; /* leader_deps are known */
     uint32_t promised, accepted;

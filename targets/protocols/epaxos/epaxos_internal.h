@@ -24,11 +24,12 @@ enum {
 };
 #define NO_SLOT UINT32_MAX
 
-enum epaxos_phase { PHASE_IDLE, PHASE_PREACCEPT, PHASE_ACCEPT, PHASE_PREPARE, PHASE_TRY };
+enum epaxos_phase : uint8_t { PHASE_IDLE, PHASE_PREACCEPT, PHASE_ACCEPT, PHASE_PREPARE, PHASE_TRY };
 
 /* The replies collected by the replica that drives an instance, as its leader or for recovery. */
 struct proposal {
-    uint8_t phase, entry_kind;
+    enum epaxos_phase phase;
+    enum entry_kind entry_kind;
     bool conflict, committed, outvoted, executed; /* TRY: as in the replies */
     uint16_t leaders;                             /* TRY: the leaders of the conflicting commands */
     uint16_t quorum;                              /* TRY: mask of the replicas that answered Prepare */
@@ -42,7 +43,8 @@ struct proposal {
 
 struct instance { /* the fields that list scans read come first, for the cache */
     struct epaxos_id id;
-    uint8_t status, entry_kind;
+    enum epaxos_status status;
+    enum entry_kind entry_kind;
     bool original; /* pre-accepted with the leader's attributes unchanged */
     bool fast;
     bool has_command;

@@ -12,13 +12,13 @@
 
 #include "targets/protocols/protocol.h"
 
-enum multipaxos_message_kind {
+enum multipaxos_message_kind : uint8_t {
 #define MESSAGE(code, constant, ...) constant = code,
 #include "targets/protocols/multipaxos/messages.def"
 };
 
 struct multipaxos_message {
-    uint8_t kind;
+    enum multipaxos_message_kind kind;
     bool canvass, handover; /* canvass: a pre-vote that promises nothing; handover: the leader asked for it */
     bool success;           /* PROMISE, ACCEPTED: not refused; SNAPSHOT_REPLY: whole */
     bool last;              /* SNAPSHOT: final chunk */
@@ -39,7 +39,7 @@ struct multipaxos_message {
 /* An entry of ACCEPT has kind and value; one of PROMISE also its slot and the ballot that it was accepted at. */
 struct multipaxos_entry {
     uint64_t slot, ballot;
-    uint8_t kind;
+    enum entry_kind kind;
     struct bytes value;
 };
 

@@ -29,7 +29,8 @@ struct multipaxos {
     uint64_t seen;     /* the highest ballot heard of */
     uint64_t meta_written, durable_written;
 
-    uint8_t role, leader;
+    enum role role;
+    uint8_t leader;
     uint64_t commit, applied;
     uint64_t promised_ns;     /* when `promised` last rose */
     uint64_t paging_until_ns; /* until then, the candidate is assumed to be still reading promise pages */

@@ -14,7 +14,7 @@
 
 #include "targets/protocols/protocol.h"
 
-enum paxos_message_kind {
+enum paxos_message_kind : uint8_t {
 #define MESSAGE(code, constant, ...) constant = code,
 #include "targets/protocols/paxos/messages.def"
 };
@@ -22,14 +22,14 @@ enum paxos_message_kind {
 #define PAXOS_BATCH_MAX 1024 /* commands in one value */
 
 struct paxos_message {
-    uint8_t kind;
+    enum paxos_message_kind kind;
     bool success; /* PROMISE, ACCEPTED: not refused */
     union {
         bool last;          /* SNAPSHOT: final chunk */
         bool takes_offers;  /* PREPARE, ACCEPT: always set, because nodes of 0.7.0 read it */
         bool answers_pings; /* CHOSEN: likewise */
     };
-    uint8_t value_kind; /* PROMISE, ACCEPT: enum entry_kind */
+    enum entry_kind value_kind; /* PROMISE, ACCEPT */
     /* The slot concerned. CHOSEN: that of the first value. FETCH: the first one wanted. SNAPSHOT: its last slot.
      * READ_REPLY: the answer. OFFER: the first one that may have the batch. */
     uint64_t slot;

@@ -32,7 +32,7 @@ enum {
     PBFT_BATCH_REQUESTS_MAX = 256,         /* bounds the effects of executing one batch */
 };
 
-enum pbft_message_kind {
+enum pbft_message_kind : uint8_t {
 #define MESSAGE(code, constant, ...) constant = code,
 #include "targets/protocols/pbft/messages.def"
 };
@@ -65,7 +65,8 @@ struct pbft_status {
 };
 
 struct pbft_message {
-    uint8_t kind, origin;
+    enum pbft_message_kind kind;
+    uint8_t origin;
     bool last; /* STATE: the final chunk */
     uint64_t view, sequence, digest, offset;
     struct pbft_status status;
@@ -105,11 +106,12 @@ struct pbft_meta {
 };
 static_assert(sizeof(struct pbft_meta) <= PROTOCOL_META_MAX, "it is written as it is");
 
-enum pbft_record_type { PBFT_STORED, PBFT_PRE_PREPARED, PBFT_PREPARED, PBFT_COMMITTED };
+enum pbft_record_type : uint8_t { PBFT_STORED, PBFT_PRE_PREPARED, PBFT_PREPARED, PBFT_COMMITTED };
 /* A record of the redo log; the entry's term is the view. One that stores a "batch" for the sequence number 0 has the
  * seals of the replica's checkpoints. The meta block has no room for them, and release 0.5.0 skips such a record. */
 struct pbft_record {
-    uint8_t type, version;
+    enum pbft_record_type type;
+    uint8_t version;
     uint64_t sequence, digest;
     struct bytes batch; /* only with PBFT_STORED */
 };

@@ -16,13 +16,13 @@
 
 #include "targets/protocols/protocol.h"
 
-enum raft_message_kind {
+enum raft_message_kind : uint8_t {
 #define MESSAGE(code, constant, ...) constant = code,
 #include "targets/protocols/raft/messages.def"
 };
 
 struct raft_message {
-    uint8_t kind;
+    enum raft_message_kind kind;
     bool pre_vote, transfer; /* VOTE_*: pre-vote; VOTE_REQUEST: a transfer that overrides stickiness */
     bool success;            /* VOTE_REPLY: granted; APPEND_REPLY: matched; SNAPSHOT_REPLY: whole */
     uint64_t term;

@@ -25,7 +25,8 @@ struct raft {
     uint8_t vote;
     uint64_t meta_written;
 
-    uint8_t role, leader;
+    enum role role;
+    uint8_t leader;
     uint64_t contact_ns;                             /* when a leader was last heard, or the start */
     uint32_t sender_incarnation, leader_incarnation; /* of the present message, and of `leader` on a follower */
     struct election_timer election;

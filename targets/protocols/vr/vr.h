@@ -14,7 +14,7 @@
 enum { VR_SETTING_DISK };           /* the rows of vr_protocol.settings */
 enum { VR_DISK_LOG, VR_DISK_NONE }; /* the values of that row */
 
-enum vr_message_kind {
+enum vr_message_kind : uint8_t {
 #define MESSAGE(code, constant, ...) constant = code,
 #include "targets/protocols/vr/messages.def"
 };
@@ -31,7 +31,7 @@ struct crash_vector {
 };
 
 struct vr_message {
-    uint8_t kind;
+    enum vr_message_kind kind;
     bool last; /* NEW_STATE: ends the answer to one request; CHECKPOINT: the final chunk */
     uint64_t view;
     struct crash_vector vector;

@@ -8,7 +8,7 @@
 
 enum { TIMER_SUSPICION, TIMER_TICK, TIMER_TURN };
 
-enum vr_status { VR_NORMAL, VR_VIEW_CHANGE, VR_RECOVERING };
+enum vr_status : uint8_t { VR_NORMAL, VR_VIEW_CHANGE, VR_RECOVERING };
 
 struct report {            /* a DO_VIEW_CHANGE or a RECOVERY_RESPONSE */
     uint64_t view;         /* 0 if there is none */
@@ -40,8 +40,8 @@ struct vr {
     uint64_t view, highest_view; /* the latter is the highest in any message */
     uint64_t meta_written;       /* every message waits for this write; 0 when it is durable */
     struct crash_vector vector;
-    uint8_t status;
-    uint8_t role;            /* the primary of `view` is the candidate, then the leader, until it gives up */
+    enum vr_status status;
+    enum role role;          /* the primary of `view` is the candidate, then the leader, until it gives up */
     uint8_t leader;          /* the hint for clients */
     uint64_t trust_until_ns; /* an election timeout after the primary was last heard */
     struct election_timer timer;

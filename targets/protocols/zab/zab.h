@@ -9,12 +9,12 @@
 
 #include "targets/protocols/replicated_log.h"
 
-enum zab_message_kind {
+enum zab_message_kind : uint8_t {
 #define MESSAGE(code, constant, ...) constant = code,
 #include "targets/protocols/zab/messages.def"
 };
 
-enum zab_state { ZAB_LOOKING, ZAB_FOLLOWING, ZAB_LEADING };
+enum zab_state : uint8_t { ZAB_LOOKING, ZAB_FOLLOWING, ZAB_LEADING };
 
 struct zxid {
     uint64_t epoch, index;
@@ -25,7 +25,7 @@ struct zab_history { /* what decides which of two histories is more recent */
 };
 
 struct zab_message {
-    uint8_t kind;
+    enum zab_message_kind kind;
     bool asks;        /* NOTIFICATION: wants one in return */
     bool stands;      /* NOTIFICATION: the sender is a candidate */
     bool promised;    /* ACKEPOCH: the sender accepted this epoch from the receiver, and from nobody else */
@@ -43,7 +43,8 @@ struct zab_message {
     uint64_t offset;            /* SNAP: of the chunk; ACKSNAP: the next byte wanted */
     uint64_t answered;          /* ACKSNAP: the chunk's offset; ACK with `gap`: the batch's prev_index */
     struct bytes data;          /* SNAP: the chunk */
-    uint8_t state, vote;        /* NOTIFICATION, like the next three */
+    enum zab_state state;       /* NOTIFICATION, like the next three */
+    uint8_t vote;
     uint64_t failures;          /* how often the sender has failed as leader since it last followed */
     uint64_t clock_ns, echo_ns; /* the sender's clock, and the latest clock_ns that it has from the receiver */
 };

@@ -10,7 +10,7 @@ enum { TIMER_TICK, TIMER_FINALIZE };
 enum { MESSAGE_FRAME_BYTES = 64 };
 enum { ROUND_TRIP_TIMEOUTS = 2 }; /* the election timeouts within which a useful answer arrives */
 
-enum phase {
+enum phase : uint8_t {
     PHASE_CONNECTING, /* the epoch is not known yet */
     PHASE_DISCOVERY,
     PHASE_SYNCHRONIZATION,
@@ -45,7 +45,9 @@ struct zab {
     uint64_t epochs_written, durable_written;
     struct log log;
 
-    uint8_t state, phase, leader;
+    enum zab_state state;
+    enum phase phase;
+    uint8_t leader;
     uint8_t shown_role; /* of the last ROLE effect, like shown_epoch */
     uint64_t shown_epoch;
     uint64_t contact_ns;   /* when a follower last heard its leader, or a prospective leader last made progress */

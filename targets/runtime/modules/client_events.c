@@ -45,7 +45,7 @@ static void add_line(struct third_party_pool *p, struct client_output *out, uint
     uint64_t now_ns = third_party_now(p->cluster.io), matches = 0;
     struct error e;
     if (!p->client_matcher) p->client_matcher = log_matcher_new(NULL, &e);
-    if (p->client_matcher) log_matcher_match(p->client_matcher, bytes_of(line.data, line.size - 1), &matches, &e);
+    if (p->client_matcher) (void)log_matcher_match(p->client_matcher, bytes_of(line.data, line.size - 1), &matches, &e);
     if (matches) {
         add_event(all,
                   (struct client_event){CLIENT_REPORT, now_ns, now_ns, .request.client = client, .was_ready = true});

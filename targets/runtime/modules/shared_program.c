@@ -264,7 +264,7 @@ static int start_reader(struct shared_program *p) {
 }
 
 int shared_program_open(struct third_party_pool *pool) {
-    if (!third_party_has(pool->target, "client")) return 0;
+    if (!third_party_has(pool->target, TARGET_CLIENT)) return 0;
     struct shared_program *p = pool->shared_program = xmalloc(sizeof *p);
     *p = (struct shared_program){pool, .socket_fd = -1, .log_fd = -1};
     pthread_mutex_init(&p->lock, NULL);

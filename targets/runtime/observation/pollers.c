@@ -106,7 +106,7 @@ static int poll_state(lua_State *L) {
         is_unexplained = !a->answer.ready && !*a->answer.error.text;
         po->ready_ns = state_now(&po->state);
     }
-    if (po->cluster->twin || !third_party_has(file_of_node(po->pool->target, po->node), "status")) return 0;
+    if (po->cluster->twin || !third_party_has(file_of_node(po->pool->target, po->node), TARGET_STATUS)) return 0;
     a->asked_ns = state_now(&po->state);
     status_query(L, po->node, &a->answer, &a->report);
     if (is_unexplained && a->answer.known) explain_unready_with_status(L, &a->answer.error);
@@ -234,9 +234,9 @@ static bool await_programs(struct poller *po) {
 /* Runs the poller's step if it is due. Returns whether the file's other functions may be called. */
 static bool run_steps(struct poller *po) {
     const struct third_party_target *t = po->pool->target;
-    bool awaits_setup = third_party_has(t, "setup") && !t->shared;
+    bool awaits_setup = third_party_has(t, TARGET_SETUP) && !t->shared;
     if (po->node == po->pool->cluster.size) return (!awaits_setup || set_up_cluster(po)) && names_leaders(t);
-    return !awaits_setup && (!third_party_has(t, "started") || greet_node(po));
+    return !awaits_setup && (!third_party_has(t, TARGET_STARTED) || greet_node(po));
 }
 
 static void poll_digest(struct poller *po) {
@@ -268,7 +268,7 @@ static void store_answer(struct poller *po, struct third_party_node_state answer
     const struct third_party_node_state *old = &po->answer;
     uint64_t now_ns = state_now(&po->state);
     answer.served = answer.ready || old->served;
-    answer.answers = third_party_has(file_of_node(p->target, po->node), "status") ? answer.known : answer.ready;
+    answer.answers = third_party_has(file_of_node(p->target, po->node), TARGET_STATUS) ? answer.known : answer.ready;
     answer.has_answered |= answer.answers;
     if (answer.answers && asked_ns) answer.asked_ns = asked_ns;
 
@@ -314,7 +314,7 @@ static void poll_once(struct poller *po) {
     const struct third_party_service *service = third_party_service_of(p->target, po->node);
     pthread_mutex_lock(&p->lock);
     struct poll_query a = {.poller = po, .answer = blank_answer(&po->answer)};
-    uint32_t starts = third_party_has(p->target, "started") && !polls_leader ? po->greeted : po->starts;
+    uint32_t starts = third_party_has(p->target, TARGET_STARTED) && !polls_leader ? po->greeted : po->starts;
     uint32_t life = po->life;
     bool is_fresh = has_fresh_readiness(po, service ? service->ready_interval_ns : 0, began_ns);
     a.answer.ready = is_fresh && po->answer.ready;
@@ -348,7 +348,7 @@ static void poll_once(struct poller *po) {
     pthread_mutex_unlock(&p->lock);
     if (a.transfer_to != NODE_NONE) {
         state_begin(&po->state, state_now(&po->state) + poll_timeout_ns(&po->state));
-        state_protect(&po->state, call_transfer, &a, &e); /* the next poll shows whether it worked */
+        (void)state_protect(&po->state, call_transfer, &a, &e); /* the next poll shows whether it worked */
     }
     if (polls_leader || po->cluster->twin) return;
     if (p->wants_members) poll_members(po, starts);
@@ -377,7 +377,7 @@ void third_party_poll(struct third_party_pool *p, uint64_t period_ns) {
     for (uint32_t i = 0; i < p->pollers_count; i++) {
         struct poller *po = &p->pollers[i];
         bool needed = i < p->cluster.size ? i < third_party_places(&p->cluster) - p->cluster.twins
-                                          : names_leaders(p->target) || third_party_has(p->target, "setup");
+                                          : names_leaders(p->target) || third_party_has(p->target, TARGET_SETUP);
         if (po->started) continue;
         po->period_ns = period_ns;
         po->started = needed && third_party_thread(p, &po->thread, poller_main, po) == 0;
@@ -432,7 +432,7 @@ void third_party_node_started(struct third_party_pool *p, uint32_t node) {
     p->pollers[node].starts++;
     p->pollers[p->cluster.size].starts++;
     if (p->pollers[node].greeting) cancel_call(&p->pollers[node]); /* it talks to the previous process */
-    if (third_party_has(p->target, "setup") && !p->target->shared)
+    if (third_party_has(p->target, TARGET_SETUP) && !p->target->shared)
         error_set(&p->pollers[node].answer.error, "setup() has not returned");
     pthread_mutex_unlock(&p->lock);
 }
@@ -460,7 +460,7 @@ void third_party_await_program(struct third_party_pool *p, uint32_t node, uint8_
 /* Adds what leader() or leaders() says of a node. That cannot make up for a status() without an answer. */
 static void add_named_role(const struct third_party_pool *p, uint32_t node, struct third_party_node_state *out) {
     const struct third_party_node_state *named = &p->pollers[p->cluster.size].answer;
-    if (!third_party_has(file_of_node(p->target, node), "status")) {
+    if (!third_party_has(file_of_node(p->target, node), TARGET_STATUS)) {
         out->role_seen = true;
         out->role_from_ns = 0;
         out->role_to_ns = UINT64_MAX;
@@ -511,7 +511,7 @@ void third_party_members(struct third_party_pool *p, uint32_t node, struct third
 
 bool third_party_transfer(struct third_party_pool *p, uint32_t from, uint32_t to) {
     assert(from < p->cluster.size && to < p->cluster.size);
-    if (!third_party_has(p->target, "transfer")) return false;
+    if (!third_party_has(p->target, TARGET_TRANSFER)) return false;
     pthread_mutex_lock(&p->lock);
     p->pollers[from].transfer_to = (uint8_t)to;
     pthread_mutex_unlock(&p->lock);

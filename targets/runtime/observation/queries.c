@@ -142,7 +142,7 @@ void status_query(lua_State *L, uint32_t node, struct third_party_node_state *ou
 
 /* The first of several leaders stands for all where only one is asked for. */
 void leader_query(lua_State *L, struct third_party_node_state *out) {
-    bool several = third_party_has(state_of(L)->target, "leaders");
+    bool several = third_party_has(state_of(L)->target, TARGET_LEADERS);
     state_push_call(L, several ? "leaders" : "leader");
     lua_call(L, 1, 1);
     if (!several && (out->leader = to_node(L)) != NODE_NONE) out->leaders = 1u << out->leader;
@@ -255,7 +255,7 @@ static int call_digest(lua_State *L) {
 void digest_query(struct state *s, uint32_t node, struct node_digest *out) {
     *out = (struct node_digest){.state = DIGEST_MISSING};
     state_begin(s, state_now(s) + DIGEST_TIMEOUT_NS);
-    state_protect(s, call_digest, &(struct query){node, out}, &out->why);
+    (void)state_protect(s, call_digest, &(struct query){node, out}, &out->why);
 }
 
 struct step {

@@ -156,7 +156,7 @@ static void *scraper_main(void *ctx) {
         struct scrape_call call = {s};
         e.text[0] = 0;
         state_begin(&s->state, state_now(&s->state) + poll_timeout_ns(&s->state));
-        state_protect(&s->state, call_scrape, &call, &e);
+        (void)state_protect(&s->state, call_scrape, &call, &e);
         store_scrape(s, &call.result, &e);
         while (due_ns <= state_now(&s->state)) due_ns += all->request->interval_ns;
     } while (state_wait(&s->state, -1, 0, due_ns) != WAIT_CANCELLED);

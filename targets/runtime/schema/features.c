@@ -94,11 +94,11 @@ void sizes_read(const struct schema_reader *r, void *mask) {
 bool third_party_supports(const struct third_party_target *t, const char *feature) {
     if (t->lacks & feature_bit(feature)) return false;
     if (third_party_is_assumed(feature)) return true;
-    if (strcmp(feature, "early_faults") == 0) return !third_party_has(t, "setup") && !t->services.count;
+    if (strcmp(feature, "early_faults") == 0) return !third_party_has(t, TARGET_SETUP) && !t->services.count;
     if (strcmp(feature, "tests") == 0) return third_party_prefers_tests(t);
-    if (strcmp(feature, "learners") == 0 && third_party_has(t, "promote_member")) return true;
+    if (strcmp(feature, "learners") == 0 && third_party_has(t, TARGET_PROMOTE_MEMBER)) return true;
     if (strcmp(feature, "order") == 0) return third_party_has_operation(t, "txn");
-    return third_party_has_operation(t, feature) || third_party_has(t, feature);
+    return third_party_has_operation(t, feature) || is_function_or_true(t, feature);
 }
 
 uint32_t third_party_sizes(const struct third_party_target *t) {

@@ -41,7 +41,7 @@ void install_check_fields(const struct schema_reader *r, void *unused) {
 
 static int read_install(lua_State *L) {
     struct install *in = lua_touserdata(L, 1);
-    if (push_for_settings(L, "install") == LUA_TNIL && !third_party_has(state_of(L)->target, "install")) return 0;
+    if (push_for_settings(L, "install") == LUA_TNIL && !third_party_has(state_of(L)->target, TARGET_INSTALL)) return 0;
     struct schema_reader r = result_reader(L, "install");
     r.memory = &in->memory;
     schema_read(&r, install_fields, in);

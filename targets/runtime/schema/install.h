@@ -20,4 +20,4 @@ void install_free(struct install *in); /* accepts NULL */
 const char *install_missing(struct install *in);
 json_t *install_program(struct install *in); /* as program_describe; a new reference, or NULL */
 /* Fails if the version command does. That must not refuse a run, where a node's `env` may supply what is missing. */
-int install_try_program(struct install *in, struct error *e);
+[[nodiscard]] int install_try_program(struct install *in, struct error *e);

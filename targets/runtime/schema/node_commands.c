@@ -533,7 +533,7 @@ static char **imagine_cluster(const struct third_party_target *t, const char *sp
     s.io_refusal = NO_IO_WHILE_PREPARING;
     for (uint32_t i = 0; i < size; i++) {
         state_begin(&s, state_now(&s) + THIRD_PARTY_LOAD_NS);
-        state_protect(&s, read, &(struct command_query){"node", i, &nodes[i]}, NULL);
+        (void)state_protect(&s, read, &(struct command_query){"node", i, &nodes[i]}, NULL);
     }
     state_close(&s);
     return settings;
@@ -588,8 +588,8 @@ void third_party_each_command(const struct third_party_target *t, const char *sp
     struct third_party_command nodes[NODES_MAX] = {0};
     struct third_party_preparation prepared[NODES_MAX] = {0};
     char **settings = imagine_cluster(t, spec, size, read_command, &c, nodes);
-    if (third_party_has(t, "prepare"))
-        third_party_preparations(t, &c, first_nodes(size), prepared, &(struct error){""});
+    if (third_party_has(t, TARGET_PREPARE))
+        (void)third_party_preparations(t, &c, first_nodes(size), prepared, &(struct error){""});
     for (uint32_t i = 0; i < size; i++) {
         for (size_t n = 0; n <= nodes[i].programs_count; n++) {
             const struct third_party_command *one = n ? &nodes[i].programs[n - 1] : &nodes[i];

@@ -10,10 +10,10 @@ struct declared_shape { /* zero-initialize */
 };
 
 /* Reads the shape for `size` slots, of which the last `spares` are vacant. Close it even after an error. */
-int declared_shape_open(struct declared_shape *d, const struct third_party_target *t, const char *spec, uint32_t size,
-                        uint32_t spares, struct error *e);
+[[nodiscard]] int declared_shape_open(struct declared_shape *d, const struct third_party_target *t, const char *spec,
+                                      uint32_t size, uint32_t spares, struct error *e);
 void declared_shape_close(struct declared_shape *d);
 /* Returns the time that harrow allows for a failover, if the shape promises one but the file has no `failover`. */
 uint64_t shape_assumed_failover_ns(const struct shape *declared, const struct third_party_target *t);
 /* Returns the index of the key's group, or -1 with e set. Only for a shape that has_keys. */
-int declared_group_of(struct declared_shape *d, struct third_party_value key, struct error *e);
+[[nodiscard]] int declared_group_of(struct declared_shape *d, struct third_party_value key, struct error *e);

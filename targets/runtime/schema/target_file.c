@@ -21,17 +21,20 @@ int definition_line(const struct definition *all, const char *name) {
 }
 
 static void check_member_fields(const struct schema_reader *r, const struct third_party_target *t) {
-    static const char *const names[] = {"list_members",   "add_member",        "remove_member",
-                                        "promote_member", "starts_before_add", "may_exit_joining"};
-    enum { NEEDED = 3 };
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        if (!third_party_has(t, names[i])) continue;
+    static const enum target_field fields[] = {TARGET_LIST_MEMBERS,      TARGET_ADD_MEMBER,
+                                               TARGET_REMOVE_MEMBER,     TARGET_PROMOTE_MEMBER,
+                                               TARGET_STARTS_BEFORE_ADD, TARGET_MAY_EXIT_JOINING};
+    constexpr size_t NEEDED = 3;
+    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
+        const char *name = target_fields[fields[i]].name;
+        if (!third_party_has(t, fields[i])) continue;
         for (size_t other = 0; other < NEEDED; other++)
-            if (!third_party_has(t, names[other]))
-                schema_fail(r, names[i], "a target with '%s' also needs the function '%s'", names[i], names[other]);
-        if (t->kinds.smallest.count) schema_fail(r, names[i], "a target with 'kinds' cannot have '%s'", names[i]);
+            if (!third_party_has(t, fields[other]))
+                schema_fail(r, name, "a target with '%s' also needs the function '%s'", name,
+                            target_fields[fields[other]].name);
+        if (t->kinds.smallest.count) schema_fail(r, name, "a target with 'kinds' cannot have '%s'", name);
     }
-    if (third_party_has(t, "demote_member") && !third_party_has(t, "promote_member"))
+    if (third_party_has(t, TARGET_DEMOTE_MEMBER) && !third_party_has(t, TARGET_PROMOTE_MEMBER))
         schema_fail(r, "demote_member", "a target with 'demote_member' also needs the function 'promote_member'");
 }
 
@@ -136,7 +139,11 @@ const char *third_party_doc(const struct third_party_target *t) {
     return t->doc;
 }
 
-bool third_party_has(const struct third_party_target *t, const char *field) {
+bool third_party_has(const struct third_party_target *t, enum target_field field) {
+    return t->has[field];
+}
+
+bool is_function_or_true(const struct third_party_target *t, const char *field) {
     return find_definition(t->fields, field)->name != NULL;
 }
 

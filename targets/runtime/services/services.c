@@ -555,8 +555,8 @@ static void read_service(lua_State *L, struct third_party_target *t, uint32_t in
                           .is_stock = given.is_stock,
                           .from_zero = given.from_zero,
                           .is_shipped = number_at(L, item, "shipped"),
-                          .has_leader = third_party_has(own, "status") || names_leaders(own),
-                          .may_exit = third_party_has(own, "may_exit"),
+                          .has_leader = third_party_has(own, TARGET_STATUS) || names_leaders(own),
+                          .may_exit = third_party_has(own, TARGET_MAY_EXIT),
                           .restarts = number_at(L, item, "restarts")};
     strcpy(s->name, r.context);
     add_log_patterns(&r, s, &own->logs, &t->logs);

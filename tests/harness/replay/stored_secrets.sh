@@ -178,6 +178,11 @@ END
     expect_status "a check of the scenario gets the value itself" 0
     capture jq . results/record-*/history.jsonl
     expect_status "and the stored JSON is valid" 0
+    keep test ops.lua --target ./t.lua --seed 1 --set value=quince-two --out results --junit results/refused.xml
+    expect_status "a secret in --set is refused" 254
+    sed 's/^  doc = /  settings = { key = "none" },&/' t.lua >setting.lua
+    keep test ops.lua --target ./setting.lua:key=quince-two --seed 1 --out results --junit results/refused-too.xml
+    expect_status "and so is one in a setting of the target" 254
     keep compare ops.lua --targets ./t.lua --seeds 1 --out results/compared
     expect_none "no file of the results has a secret" "$(files_with_secrets)"
 }
@@ -203,6 +208,9 @@ disks() {
     keep run s.lua --target start.yaml --seed 1 --out results
     keep replay last --out results
     expect_none "the replay of a failed start saves none" "$(files_with_secrets)"
+    run run s.lua --target start.yaml --seed 1 --out replayed-start
+    run replay last --out replayed-start --keep-disks
+    expect "unless it is asked to" grep -rq quince-one replayed-start/*/web/disk
 }
 
 target_file() {

@@ -47,7 +47,7 @@ struct steady closed_loop(uint32_t limit) {
 
 struct bench bench_new(uint32_t clients) {
     struct bench b = {
-        .options = {.scenario_name = "x.lua", .target = "raft", .world = "sim", .mutant = "", .invariants = true},
+        .options = {.scenario_name = "x.lua", .target = target_of("raft"), .mutant = "", .invariants = true},
         .scenario = {.name = "x", .settle_ns = 2 * NS_PER_S, .min_ops = 1, .world = {.nodes = 3, .clients = clients}},
     };
     struct error e;

@@ -52,8 +52,8 @@ static void run_interrupted(const char *text, int signals, struct run_result *re
     volatile sig_atomic_t interrupted = signals;
     struct run_options o = {.scenario_name = "x.lua",
                             .scenario_text = bytes_str(text),
-                            .target = "raft",
-                            .world = "sim",
+                            .target = target_of("raft"),
+                            .world = WORLD_SIM,
                             .mutant = "",
                             .seed = 1,
                             .observers.interrupts = &interrupted};

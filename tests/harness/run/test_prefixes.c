@@ -273,13 +273,8 @@ static void test_a_model_that_gave_up_has_rejected_nothing(void **state) {
 
 /* Returns false if the scenario has no check for prefixes, or cannot run on the target. */
 static bool try_scenario(const struct embedded_file *file, const char *target, uint32_t seed) {
-    struct run_options o = {file->name,
-                            bytes_str(file->text),
-                            .target = target,
-                            "sim",
-                            "",
-                            .seed = seed,
-                            .time_ns = (2 + rounds(8)) * NS_PER_S};
+    struct run_options o = {file->name, bytes_str(file->text), .target = target_of(target),
+                            "",         .seed = seed,          .time_ns = (2 + rounds(8)) * NS_PER_S};
     struct error e;
     struct script *script = run_load_script(&o, &e);
     if (!script) return false;

@@ -365,8 +365,7 @@ static int run_text(struct runner *r, const char *text, struct run_options o, st
                     struct error *e) {
     o.scenario_name = "x.lua";
     o.scenario_text = bytes_str(text);
-    if (!o.target) o.target = "raft";
-    o.world = o.world ? o.world : "sim";
+    if (!o.target) o.target = target_of("raft");
     o.mutant = "";
     o.invariants = true;
     return runner_run(r, &o, result, e);
@@ -461,8 +460,8 @@ static uint64_t trace_of(struct runner *r, struct bytes text, uint64_t seed) {
     struct error e = {{0}};
     struct run_options o = {.scenario_name = "swarm",
                             .scenario_text = text,
-                            .target = "raft",
-                            .world = "sim",
+                            .target = target_of("raft"),
+                            .world = WORLD_SIM,
                             .mutant = "",
                             .seed = seed,
                             .time_ns = 5 * NS_PER_S,
@@ -495,10 +494,11 @@ static void bad_scenarios_and_options_are_refused_with_254(void **state) {
     struct error e = {{0}};
     assert_int_equal(run_text(r, "return {\n nodes = = 3 }", (struct run_options){0}, &result, &e), 254);
     assert_contains(e.text, "x.lua:2");
-    assert_int_equal(run_text(r, with_kills, (struct run_options){.target = "nonesuch"}, &result, &e), 254);
+    assert_int_equal(run_text(r, with_kills, (struct run_options){.target = target_of("nonesuch")}, &result, &e), 254);
     assert_contains(e.text, "nonesuch");
     struct runner *without_database = runner_new();
-    assert_int_equal(run_text(without_database, with_kills, (struct run_options){.world = "local"}, &result, &e), 254);
+    assert_int_equal(run_text(without_database, with_kills, (struct run_options){.world = WORLD_LOCAL}, &result, &e),
+                     254);
     assert_contains(e.text, "local");
     runner_free(without_database);
     const char *fails = "return { nodes = 3, time = 5, workload = register {},\n nemesis = function(c) sleep(1)\n"
@@ -518,8 +518,8 @@ static void the_replay_command_is_exact_and_safe_for_a_shell(void **state) {
     const struct script_set sets[] = {{"clients", "4"}, {"who", "it's me"}};
     struct run_options o = {
         .scenario_name = "my scenarios/x.lua",
-        .target = "raft",
-        .world = "sim",
+        .target = target_of("raft"),
+        .world = WORLD_SIM,
         .mutant = "raft/no-vote-fsync",
         .seed = 9007199254740993u,
         .time_ns = 2500 * NS_PER_MS,

@@ -58,13 +58,8 @@ static int make_store(void **state) {
         char *text = xformat("local seen return { nodes = 3, time = 10, min_ops = 1, "
                              "workload = register { rate = 100, keys = 1 }, %s }",
                              cases[i].fields);
-        struct run_options o = {"case.lua",
-                                bytes_str(text),
-                                .target = "raft",
-                                "sim",
-                                cases[i].mutant,
-                                .seed = 1,
-                                .invariants = cases[i].invariants,
+        struct run_options o = {"case.lua",      bytes_str(text), .target = target_of("raft"),
+                                cases[i].mutant, .seed = 1,       .invariants = cases[i].invariants,
                                 .rundb = store};
         if (run_once(&o, &results[i], &e)) fail_msg("%s", e.text);
         if (results[i].verdict != cases[i].verdict) fail_msg("%s: %s", text, results[i].why);

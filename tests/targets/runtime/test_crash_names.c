@@ -10,7 +10,7 @@
 #include <glob.h>
 #include <stdlib.h>
 
-#include "base/cluster/known_causes.h"
+#include "base/causes.h"
 #include "base/file.h"
 #include "history/logs.h"
 #include "targets/runtime/observation/crash_names.h"
@@ -49,7 +49,7 @@ static void each_recorded_report_has_its_cause(void **state) {
         char *text = file_read_text(files.gl_pathv[i]), *log = text;
         assert_non_null(text);
         const char *expected = strsep(&log, "\n");
-        char *cause = without_positions(name_of(log, *expected == 'e').cause);
+        char *cause = without_positions(name_of(log, *expected == 'e').cause, true);
         assert_string_equal(cause, strstr(strstr(expected, ": ") + 2, ": ") + 2);
         free(cause);
         free(text);

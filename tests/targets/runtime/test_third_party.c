@@ -382,9 +382,8 @@ static void operations_are_not_fields(void **state) {
     static const char text[] = "return { doc = 'd', transfer = print, " REST "}";
     struct third_party_target *t = third_party_load("t.lua", bytes_str(text), &e);
     assert_non_null(t);
-    assert_true(third_party_has(t, "transfer") && !third_party_has_operation(t, "transfer"));
-    assert_true(third_party_has_operation(t, "read") && !third_party_has_operation(t, "raed") &&
-                !third_party_has(t, "read"));
+    assert_true(third_party_has(t, TARGET_TRANSFER) && !third_party_has_operation(t, "transfer"));
+    assert_true(third_party_has_operation(t, "read") && !third_party_has_operation(t, "raed"));
     third_party_free(t);
 }
 

@@ -23,8 +23,8 @@ struct subject {
     uint32_t unneeded;      /* it says that it can serve without these nodes, so their faults excuse nothing */
     bool one_suffices;      /* a set with any of these quorums is not a minority */
     uint8_t group;          /* it judges only the requests with this `group`; 0: all */
-    uint8_t leaders;        /* enum leader_count */
-    uint64_t failover_ns;   /* the time that it promises, with that of the services that it uses; 0: no promise */
+    enum leader_count leaders;
+    uint64_t failover_ns; /* the time that it promises, with that of the services that it uses; 0: no promise */
 };
 /* `service` is NULL for the view of the clients. */
 struct subject subject_of(const struct facts *f, const struct service_check *k, const struct service *service);
@@ -139,8 +139,8 @@ struct owed_wait { /* a time in which the system owed something, and did not del
     struct range ns;
     uint64_t from_ns, to_ns;
     uint32_t nodes;
-    uint32_t op;   /* of an outage: its first operation */
-    uint8_t class; /* of an outage: enum request_class */
+    uint32_t op;              /* of an outage: its first operation */
+    enum request_class class; /* of an outage */
 };
 struct longest_wait { /* the waits with the highest least value and with the highest greatest value */
     struct owed_wait certain, possible;

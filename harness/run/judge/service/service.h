@@ -21,7 +21,7 @@
 void service_judge(const struct facts *f, const struct service_check *k, struct check_result *out);
 
 /* Returns -1 with e set if the check cannot judge a target with these services, which may be none. */
-int service_check_fits(const struct services *all, const struct service_check *k, struct error *e);
+[[nodiscard]] int service_check_fits(const struct services *all, const struct service_check *k, struct error *e);
 
 /* Whether the check takes its limit from the default of `failover`, if the target promises no time. */
 bool service_rests_on_assumed_failover(const struct service_check *k);

@@ -130,7 +130,7 @@ struct router *router_new(void);
 void router_free(struct router *r);
 void router_on_line(struct node_programs *np, uint8_t node, struct bytes line);
 void router_on_timer(struct node_programs *np);
-int router_link_fault(struct cluster *c, struct active_fault *f, bool begins, struct error *e);
+[[nodiscard]] int router_link_fault(struct cluster *c, struct active_fault *f, bool begins, struct error *e);
 /* Sends a message of a client or service, and takes over `body`. `from` is the sender's endpoint: that of
  * regions_client_endpoint, or config.nodes for a service. No answer comes from inside this call. A message to a
  * node that is down is lost. */
@@ -188,7 +188,7 @@ enum mistake {
 /* Ends the run for a mistake of a node, with the line that shows it. */
 void mistake_report(struct node_programs *np, uint8_t node, enum mistake kind, struct bytes line);
 void mistake_in_reply(struct node_programs *np, uint8_t node, const char *text); /* the text continues "n1 ..." */
-int mistake_in_program(const char *path, struct error *e); /* checks that the file can be started */
+[[nodiscard]] int mistake_in_program(const char *path, struct error *e); /* checks that the file can be started */
 void mistakes_on_message(struct node_programs *np, const struct message *message); /* when it is sent */
 void mistakes_on_stop(struct node_programs *np, uint8_t node);
 void mistakes_on_end(struct cluster *c);       /* after the host has added its findings */

@@ -80,7 +80,7 @@ static bool read_view(struct cluster *c, uint8_t node, struct members_view *out)
 static bool enlist(struct cluster *c, uint8_t node, struct member_id *id) {
     third_party_set_incarnation(nodes_of(c)->file, node, id->incarnation);
     third_party_node_vacant(nodes_of(c)->pool, node);
-    return third_party_has(c->target->file, "starts_before_add");
+    return third_party_has(c->target->file, TARGET_STARTS_BEFORE_ADD);
 }
 
 static void retire(struct cluster *c, uint8_t node) {
@@ -124,20 +124,20 @@ static struct step next_step(struct cluster *c, uint8_t via, const struct member
     uint32_t leaving = change->remove & present, missing = wanted & ~present;
     uint32_t unpromoted = change->voters & present & now->learners, unready = change->voters & present & ~up;
     uint32_t undemoted = change->learners & present & now->voters;
-    if (change->learners && !third_party_has(file, "promote_member"))
+    if (change->learners && !third_party_has(file, TARGET_PROMOTE_MEMBER))
         return answer(r, ANSWER_REFUSED, "the target has no learners: its file lacks promote_member");
-    if (undemoted && !third_party_has(file, "demote_member"))
+    if (undemoted && !third_party_has(file, TARGET_DEMOTE_MEMBER))
         return answer(r, ANSWER_REFUSED, "the target cannot turn a voter into a learner: its file lacks demote_member");
     if (missing & members_all(now)) return answer(r, ANSWER_REFUSED, members_refusal_text(CHANGE_REFUSED_PLACE_TAKEN));
     r->begun = leaving != change->remove || (missing | undemoted) != wanted;
     if (leaving & ~up) return (struct step){"remove_member", first_of(leaving & ~up)};
     if (unready) return wait_for_node(c, r, first_of(unready));
-    if (unpromoted && !third_party_has(file, "promote_member"))
+    if (unpromoted && !third_party_has(file, TARGET_PROMOTE_MEMBER))
         return answer(r, ANSWER_ACCEPTED, "the system has not promoted the new node yet");
     if (unpromoted) return (struct step){"promote_member", first_of(unpromoted)};
     if (missing) {
         uint8_t node = first_of(missing & change->voters ? missing & change->voters : missing);
-        if (third_party_has(file, "starts_before_add") && !c->node[node].runs) return wait_for_node(c, r, node);
+        if (third_party_has(file, TARGET_STARTS_BEFORE_ADD) && !c->node[node].runs) return wait_for_node(c, r, node);
         return (struct step){"add_member", node};
     }
     if (undemoted) return (struct step){"demote_member", least_needed(c, via, undemoted)};

@@ -36,7 +36,7 @@ static struct last_words read_last_words(struct log_matcher *matcher, struct byt
         struct bytes line = bytes_of(log.data + at, size);
         uint64_t matches = 0;
         words.last_line = message_text(line);
-        if (matcher && !words.failure.size) log_matcher_match(matcher, line, &matches, &(struct error){""});
+        if (matcher && !words.failure.size) (void)log_matcher_match(matcher, line, &matches, &(struct error){""});
         if (!matches) continue;
         words.failure = bytes_of(line.data, log.size - at);
         words.has_memory_error = subject_of_message(line) == SUBJECT_MEMORY;

@@ -65,7 +65,7 @@ struct host_program program_of_command(const struct third_party_command *command
                                        const struct container_image *image);
 
 /* client_incidents.c. Both add to the world's activity. The first fails if the client program cannot start. */
-int client_incidents_check_start(struct cluster *c, struct error *e);
+[[nodiscard]] int client_incidents_check_start(struct cluster *c, struct error *e);
 void client_incidents_collect(struct cluster *c);
 
 /* states.c */
@@ -83,7 +83,7 @@ void target_file_members_on_timer(struct cluster *c); /* handles the TIMER_CLIEN
 
 /* step_probes.c */
 void step_probes_open(struct cluster *c, uint32_t first_slot);
-int step_probes_start(struct cluster *c, const char *probe, uint64_t timeout_ns, struct error *e);
+[[nodiscard]] int step_probes_start(struct cluster *c, const char *probe, uint64_t timeout_ns, struct error *e);
 enum op_status step_probes_take(struct cluster *c, uint32_t number, struct error *reason);
 void step_probes_on_done(struct cluster *c, uint32_t slot, enum third_party_status status, const char *reason);
 
@@ -91,13 +91,13 @@ void step_probes_on_done(struct cluster *c, uint32_t slot, enum third_party_stat
 void upkeep_open(struct cluster *c, uint32_t first_slot);
 void upkeep_on_node_stopped(struct cluster *c, uint8_t node);
 void upkeep_on_run_end(struct cluster *c);
-int upkeep_start(struct cluster *c, const struct fault_spec *spec, struct error *e);
+[[nodiscard]] int upkeep_start(struct cluster *c, const struct fault_spec *spec, struct error *e);
 struct fault_evidence upkeep_count(const struct cluster *c, const char *name, uint8_t node, bool at_end);
 void upkeep_on_done(struct cluster *c, uint32_t slot, enum third_party_status status,
                     const struct third_party_value *result, const char *reason, enum error_kind kind);
 
 /* test_commands/; see struct driver. The last three do nothing with another workload. */
-int tests_begin(struct cluster *c, struct error *e);
+[[nodiscard]] int tests_begin(struct cluster *c, struct error *e);
 void tests_on_timer(struct cluster *c);
 void tests_announce_fault(struct cluster *c, uint64_t time_ns);
 bool tests_finish(struct cluster *c, bool settled);
@@ -106,7 +106,8 @@ void tests_stop(struct cluster *c); /* kills the commands that still run, and re
 void tests_close(struct cluster *c);
 
 /* prepare.c */
-int prepare_and_open_host(struct cluster *c, host_maker *make_host, struct error *e);
+[[nodiscard]] int prepare_and_open_host(struct cluster *c, host_maker *make_host, struct error *e);
 /* Prepares a node that joins during the run, on the node itself. Call it in place of each start: it starts the next
  * command and sets `preparing` of the node, or else leaves that false. */
-int prepare_joining_node(struct cluster *c, const struct third_party_target *file, uint8_t node, struct error *e);
+[[nodiscard]] int prepare_joining_node(struct cluster *c, const struct third_party_target *file, uint8_t node,
+                                       struct error *e);

@@ -500,7 +500,7 @@ static int add_first_starts(struct preparer *w, struct third_party_preparation a
 /* With `cached`, closes the host before it makes them. */
 static int prepare_founders(struct preparer *w, struct cached_disk *cached, struct error *e) {
     struct third_party_preparation all[NODES_MAX] = {0};
-    int failed = third_party_has(w->target->file, "prepare") && ask_target(w, all, e);
+    int failed = third_party_has(w->target->file, TARGET_PREPARE) && ask_target(w, all, e);
     if (cached && !failed) failed = add_first_starts(w, all, e);
     if (cached) close_host(w);
     for (uint8_t node = 0; node < w->config.nodes && !failed; node++) {
@@ -590,7 +590,7 @@ static void warn_of_cached_starts(struct cluster *c) {
 int prepare_and_open_host(struct cluster *c, host_maker *make_host, struct error *e) {
     struct cached_disk cached[NODES_MAX] = {0};
     bool caches = make_host == simulated_host_new;
-    if (!third_party_has(c->target->file, "prepare") && !(caches && nodes_with_cache_init(c->target)))
+    if (!third_party_has(c->target->file, TARGET_PREPARE) && !(caches && nodes_with_cache_init(c->target)))
         return cluster_open_host(c, make_host, e);
     if (!caches && make_host != local_host_new) {
         if (cluster_open_host(c, make_host, e)) return -1;
@@ -622,7 +622,7 @@ static int take_next_step(struct cluster *c, uint8_t node, const struct third_pa
 int prepare_joining_node(struct cluster *c, const struct third_party_target *file, uint8_t node, struct error *e) {
     struct node *n = &c->node[node];
     struct third_party_preparation p;
-    if (!n->id.incarnation || n->prepare_steps == UINT32_MAX || !third_party_has(file, "prepare")) return 0;
+    if (!n->id.incarnation || n->prepare_steps == UINT32_MAX || !third_party_has(file, TARGET_PREPARE)) return 0;
     struct third_party_cluster layout = c->host->layout;
     if (target_image(node_service(c, node), &layout.image, e)) return -1;
     int failed = third_party_joining_preparation(file, &layout, node, &p, e) || take_next_step(c, node, &p, e);

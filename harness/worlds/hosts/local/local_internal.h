@@ -85,19 +85,20 @@ static inline struct local_program *next_program(const struct local_node *n, con
 void local_poll_nodes(struct local *l); /* call it several times a second */
 
 /* name_servers.c */
-int name_servers_open(struct local *l, struct error *e); /* ends in the clients' network namespace, if that is here */
-void name_server_close_tcp(struct name_server *s);       /* call it before a program of its node starts */
-void name_servers_close(struct local *l);                /* call it before the event loop is closed */
+[[nodiscard]] int name_servers_open(struct local *l,
+                                    struct error *e); /* ends in the clients' network namespace, if that is here */
+void name_server_close_tcp(struct name_server *s);    /* call it before a program of its node starts */
+void name_servers_close(struct local *l);             /* call it before the event loop is closed */
 
 /* published.c */
-int published_open(struct local *l, struct error *e); /* call it in the clients' network namespace */
-void published_free(struct published *p);             /* call it after the event loop is closed; accepts NULL */
+[[nodiscard]] int published_open(struct local *l, struct error *e); /* call it in the clients' network namespace */
+void published_free(struct published *p); /* call it after the event loop is closed; accepts NULL */
 
 /* faults.c */
 void local_add_syncs(struct disk_counters *sum, const struct local_program *p);
 struct disk_counters local_count_disk(struct host *h, uint8_t node);
-int local_set_power(struct host *h, uint8_t node, bool on, struct error *e);
-int local_link_fault(struct host *h, struct active_fault *f, bool begins, struct error *e);
+[[nodiscard]] int local_set_power(struct host *h, uint8_t node, bool on, struct error *e);
+[[nodiscard]] int local_link_fault(struct host *h, struct active_fault *f, bool begins, struct error *e);
 bool local_apply_condition(struct host *h, uint8_t node, enum fault_kind kind, const struct node_condition *c);
 struct fault_evidence local_evidence(struct host *h, uint8_t node, const struct fault_spec *spec, bool at_end);
 

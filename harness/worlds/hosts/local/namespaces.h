@@ -15,14 +15,14 @@
  * namespaces, returns -1 in the calling process and sets e. Call it before starting threads or opening anything that
  * must not be duplicated. A second call returns 0 at once.
  */
-int namespaces_enter(struct error *e);
+[[nodiscard]] int namespaces_enter(struct error *e);
 bool namespaces_inside(void);
 /* The same for node programs in real time, which need no network. If the machine allows no namespaces, the inner
  * process runs without them. It has no capability that could change the machine, and its descendants end with it. */
-int namespaces_enter_or_skip(struct error *e);
+[[nodiscard]] int namespaces_enter_or_skip(struct error *e);
 const char *namespaces_skipped(void); /* returns why the process runs without them, with the fix; or NULL */
 /* Lets the nodes' confinements see the disks that are mounted later. A run in simulated time makes the mounts of its
  * process private, so each run in real time calls this. */
-int namespaces_share_mounts(struct error *e);
+[[nodiscard]] int namespaces_share_mounts(struct error *e);
 /* Tries namespaces_enter in a child. Returns NULL if it works, and otherwise one line with reason and remedy. */
 const char *namespaces_unavailable(void);

@@ -276,7 +276,7 @@ static void send_folder(struct agent *a, const struct link_message *m) {
     char *folder = from ? xformat("%s/%s", a->config.output.folder, from) : xstrdup(disk_of(a->host, node_of(a, m)));
     char *pattern = message_text(m);
     struct error e = {""};
-    tree_read(folder, pattern, send_piece, a->link, &e);
+    (void)tree_read(folder, pattern, send_piece, a->link, &e);
     make_printable(e.text);
     link_send(a->link, LINK_BULK, FROM_AGENT_PIECE, json_pack("{s:s}", "error", e.text), (struct bytes){0});
     free(pattern);

@@ -28,14 +28,14 @@ void host_list_free(struct host_list *list);
 
 /* Forks the process that runs the hosts' commands. Call it once, BEFORE namespaces_enter, because ssh needs the user's
  * own network and identity. The list then serves any number of runs, also in forked workers. */
-int launcher_start(struct host_list *list, struct error *e);
+[[nodiscard]] int launcher_start(struct host_list *list, struct error *e);
 /* Returns an unbound UDP socket of the network outside the namespaces, or -1. */
 int launcher_socket(const struct host_list *list);
 
 /* Starts an agent for one run on each of the first `count` hosts, in parallel, and waits until all have answered a
  * ping. On failure or an interrupt, none is left, and the error names the host. link_free ends an agent. */
-int agents_start(const struct host_list *list, uint32_t count, const volatile sig_atomic_t *interrupts,
-                 struct link **links, struct error *e);
+[[nodiscard]] int agents_start(const struct host_list *list, uint32_t count, const volatile sig_atomic_t *interrupts,
+                               struct link **links, struct error *e);
 /* Returns the rows of `harrow doctor --json` on that host, or NULL. */
 json_t *host_examine(const struct host_list *list, uint32_t host, struct error *e);
 

@@ -83,7 +83,7 @@ void tunnel_free(struct tunnel *t); /* before the switch and the connections are
 
 /* On the controller, once every agent has its tunnel: looks for direct links, which takes at most a few seconds. With
  * LINKS_DIRECT, it is an error if two hosts cannot reach each other. Also shifts the agents' captures to this clock. */
-int tunnel_connect(struct tunnel *t, enum tunnel_links links, struct error *e);
+[[nodiscard]] int tunnel_connect(struct tunnel *t, enum tunnel_links links, struct error *e);
 /* On the controller after the run: asks the agents which links they used and what those dropped, and has them flush
  * their captures. Returns an object for the result. Its member "summary" is one line for people. */
 json_t *tunnel_report(struct tunnel *t);

@@ -145,7 +145,7 @@ void files_on_piece(struct peer *p, const struct link_message *m) {
     const char *error = json_string_at(m->json, "error");
     if (error && *error) error_set(&f->fetch_error, "%s", error);
     if (error) f->source = NULL;
-    if (!error && !*f->fetch_error.text) tree_write(&f->writer, m->data, &f->fetch_error);
+    if (!error && !*f->fetch_error.text) (void)tree_write(&f->writer, m->data, &f->fetch_error);
 }
 
 /* Copies the matching entries of a folder on the node's machine into the folder `to`. `from` is relative to the run's

@@ -6,7 +6,7 @@
 #include "harness/worlds/hosts/host.h"
 
 /* Reads the list of hosts and prepares to reach them. Call it before namespaces_enter. A second call does nothing. */
-int remote_prepare(const struct hosts_options *o, struct error *e);
+[[nodiscard]] int remote_prepare(const struct hosts_options *o, struct error *e);
 host_maker remote_host_new;
 /* Serves one run as `harrow agent`. Returns only if it cannot begin. */
-int agent_serve(struct error *e);
+[[nodiscard]] int agent_serve(struct error *e);

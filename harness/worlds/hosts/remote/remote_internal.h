@@ -172,7 +172,7 @@ void control_close(struct control *c);
 
 /* node_files.c */
 /* Call it when all agents are ready. Fills in host.files and the nodes' part of the layout. */
-int files_open(struct remote *r, struct error *e);
+[[nodiscard]] int files_open(struct remote *r, struct error *e);
 /* Kills the nodes, and brings back captures, recordings and, unless world.discards_disks, the disks. */
 void files_close(struct remote *r);
 controller_handler files_on_output, files_on_notice, files_on_piece;
@@ -180,8 +180,8 @@ controller_handler files_on_output, files_on_notice, files_on_piece;
 /* tree.c keeps files, folders and symbolic links, but no owners, times and hard links. Whatever the pieces hold, the
  * writer changes nothing outside its folder and follows no symbolic link. */
 /* Calls `send` for each piece of the entries whose names match the shell pattern, and of all below them. */
-int tree_read(const char *folder, const char *pattern, void (*send)(void *ctx, struct bytes piece), void *ctx,
-              struct error *e);
+[[nodiscard]] int tree_read(const char *folder, const char *pattern, void (*send)(void *ctx, struct bytes piece),
+                            void *ctx, struct error *e);
 
 struct tree_writer {
     char folder[600], pattern[32]; /* the folder must exist; other entries than those that match are refused */
@@ -190,4 +190,4 @@ struct tree_writer {
     bool sync;
     bool skips; /* the current file exists already */
 };
-int tree_write(struct tree_writer *w, struct bytes piece, struct error *e);
+[[nodiscard]] int tree_write(struct tree_writer *w, struct bytes piece, struct error *e);

@@ -76,18 +76,19 @@ static inline struct simulated *simulated_of(const struct host *h) {
 }
 
 /* nodes.c */
-int nodes_make(struct simulated *s, struct error *e);
-int nodes_show_programs(struct simulated *s, struct error *e); /* call it when the kernel exists */
+[[nodiscard]] int nodes_make(struct simulated *s, struct error *e);
+[[nodiscard]] int nodes_show_programs(struct simulated *s, struct error *e); /* call it when the kernel exists */
 void nodes_close(struct simulated *s);
-int simulated_spawn(struct host *h, uint8_t node, const struct host_program *p, struct error *e);
+[[nodiscard]] int simulated_spawn(struct host *h, uint8_t node, const struct host_program *p, struct error *e);
 /* Starts a program for process.run; see third_party_io.run. */
-int simulated_run_command(void *simulated, const struct third_party_tool *tool, int *status, struct error *e);
+[[nodiscard]] int simulated_run_command(void *simulated, const struct third_party_tool *tool, int *status,
+                                        struct error *e);
 
 /* faults.c */
 void conditions_begin(struct simulated *s); /* sets up the links, and the events of links and disks */
 void conditions_end(struct simulated *s);
-int simulated_link_fault(struct host *h, struct active_fault *f, bool begins, struct error *e);
-int simulated_refuse_fault(struct host *h, const struct fault_spec *spec, struct error *e);
+[[nodiscard]] int simulated_link_fault(struct host *h, struct active_fault *f, bool begins, struct error *e);
+[[nodiscard]] int simulated_refuse_fault(struct host *h, const struct fault_spec *spec, struct error *e);
 bool simulated_apply_condition(struct host *h, uint8_t node, enum fault_kind kind, const struct node_condition *c);
 struct disk_counters simulated_count_disk(struct host *h, uint8_t node);
 struct fault_evidence simulated_evidence(struct host *h, uint8_t node, const struct fault_spec *spec, bool at_end);
@@ -95,7 +96,7 @@ void expire_reads(struct simulated *s, uint8_t node);
 void toggle_duty_cycle(struct simulated *s, uint8_t node, uint32_t index);
 
 /* channels.c. These do nothing for a third-party target. */
-int channels_open(struct simulated *s, struct error *e);
+[[nodiscard]] int channels_open(struct simulated *s, struct error *e);
 void channels_close(struct simulated *s);
 bool channels_run(struct simulated *s); /* reads and writes what it can, and returns whether there was anything */
 /* Makes channels_run follow at this instant if there is work that the simulated kernel cannot know of: data on a

@@ -15,8 +15,11 @@ static struct runner *r;
 
 /* Runs the text of a scenario; the history stays with the runner. */
 static int run_text(const char *text, struct error *e) {
-    struct run_options o = {
-        .scenario_name = "x.lua", .scenario_text = bytes_str(text), .target = "raft", .world = "sim", .mutant = ""};
+    struct run_options o = {.scenario_name = "x.lua",
+                            .scenario_text = bytes_str(text),
+                            .target = target_of("raft"),
+                            .world = WORLD_SIM,
+                            .mutant = ""};
     struct run_result result;
     int status = runner_run(r, &o, &result, e);
     if (status == 0) run_result_free(&result);

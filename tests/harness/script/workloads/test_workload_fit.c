@@ -20,7 +20,7 @@ static int without_append(void **state) {
           "return { doc = 'x', node = f, ready = f, open = f, operations = { read = f, write = f } }",
           file);
     fclose(file);
-    target_use_file(target = "plain", path, &(struct error){""});
+    assert_int_equal(target_use_file(target = "plain", path, NULL), 0);
     return remove(path);
 }
 
@@ -29,8 +29,8 @@ static int run(const char *text, uint32_t *submits, struct error *e) {
     static const struct world_maker fakes = {.make = fake_make, .reset = fake_reset};
     struct run_options o = {.scenario_name = "scenarios/lists.lua",
                             .scenario_text = bytes_str(text),
-                            .target = target,
-                            .world = "sim",
+                            .target = target_of(target),
+                            .world = WORLD_SIM,
                             .mutant = "",
                             .seed = 1};
     struct run_result result;

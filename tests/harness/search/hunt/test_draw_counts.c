@@ -84,7 +84,8 @@ static const struct feature of_processes[] = {
 
 /* Returns the text of each seed from 1 on. */
 static struct buffer *draw_scenarios(const char *target, uint32_t seeds) {
-    struct run_options o = {.target = target, .world = "sim", .mutant = "", .scenario_name = "drawn.lua"};
+    struct run_options o = {
+        .target = target_of(target), .world = WORLD_SIM, .mutant = "", .scenario_name = "drawn.lua"};
     struct buffer *texts = xcalloc(seeds, sizeof *texts);
     struct error e;
     o.scenario_text = bytes_str("return drawn_scenario()");

@@ -22,8 +22,8 @@ static bool draw(const char *target, const char *workload, struct buffer *out, s
     char *text = file_read_text(ANYTHING);
     struct run_options o = {.scenario_name = ANYTHING,
                             .scenario_text = bytes_str(text),
-                            .target = target,
-                            .world = "sim",
+                            .target = target_of(target),
+                            .world = WORLD_SIM,
                             .mutant = "",
                             .seed = 1,
                             .sets = sets,
@@ -51,8 +51,8 @@ static void expect_runnable(const char *path, const char *target, const char *wo
     if (!draw(target, workload, &text, &e)) fail_msg("%s", e.text);
     struct run_options o = {.scenario_name = workload,
                             .scenario_text = bytes_str((char *)text.data),
-                            .target = "raft",
-                            .world = "sim",
+                            .target = target_of("raft"),
+                            .world = WORLD_SIM,
                             .mutant = "",
                             .seed = 1};
     if (runner_run(r, &o, &result, &e)) fail_msg("%s of %s: %s", workload, target, e.text);

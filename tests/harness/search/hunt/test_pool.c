@@ -121,8 +121,8 @@ struct long_run {
 static void run_long(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
     struct run_options o = {.scenario_name = "long.lua",
                             .scenario_text = bytes_str("return { time = 80000, workload = register { rate = 100 } }"),
-                            .target = "raft",
-                            .world = "sim",
+                            .target = target_of("raft"),
+                            .world = WORLD_SIM,
                             .mutant = "",
                             .observers.interrupts = interrupted};
     worker_run(NULL, &o, o.seed, o.observers.interrupts, out, NULL);

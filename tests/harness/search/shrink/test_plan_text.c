@@ -10,7 +10,7 @@
 #include "harness/search/internal.h"
 #include "tests/harness/script/script_support.h"
 
-static struct plan_origin origin = {.options = {.target = "raft"}, .check = ""};
+static struct plan_origin origin = {.check = ""};
 
 static int load_origin(void **state) {
     origin.script = load_text("", NULL, NULL);
@@ -154,6 +154,7 @@ static void settings_with_several_members_survive_too(void **state) {
 }
 
 int main(void) {
+    origin.options.target = target_of("raft");
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_field_of_every_fault_survives_a_timeline),
         cmocka_unit_test(every_setting_survives_a_shrunk_scenario),

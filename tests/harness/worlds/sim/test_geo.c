@@ -59,8 +59,8 @@ static struct runner *run_scenario(const char *name, struct bytes text, const ch
                                    const struct script_set *sets, size_t sets_count, struct run_result *result) {
     struct run_options o = {.scenario_name = name,
                             .scenario_text = text,
-                            .target = target,
-                            .world = "sim",
+                            .target = target_of(target),
+                            .world = WORLD_SIM,
                             .mutant = "",
                             .seed = 1,
                             .sets = sets,

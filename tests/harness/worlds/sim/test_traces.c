@@ -110,7 +110,7 @@ static int simulate(struct runner *r, const char *scenario, struct run_options o
     char *name = NULL;
     if (script_find(scenario, &name, &o.scenario_text, e)) fail_msg("%s: %s", scenario, e->text);
     o.scenario_name = name;
-    o.world = "sim";
+    o.world = WORLD_SIM;
     o.mutant = "";
     o.invariants = true;
     int status = runner_run(r, &o, result, e);
@@ -120,7 +120,7 @@ static int simulate(struct runner *r, const char *scenario, struct run_options o
 }
 
 static uint64_t trace_hash(struct runner *r, const struct trace *t) {
-    struct run_options o = {.target = t->target, .seed = t->seed, .time_ns = t->time_s * NS_PER_S};
+    struct run_options o = {.target = target_of(t->target), .seed = t->seed, .time_ns = t->time_s * NS_PER_S};
     struct run_result result;
     struct error e = {{0}};
     if (simulate(r, t->scenario, o, &result, &e)) fail_msg("%s on %s: %s", t->scenario, t->target, e.text);
@@ -151,11 +151,11 @@ static void scenarios_without_a_row_are_refused(void **state) {
     struct runner *r = runner_new();
     for (size_t k = 0; refused[k]; k++)
         for (size_t i = 0; protocol_at(i); i++) {
-            struct run_options o = {.target = protocol_at(i)->name, .seed = 1};
+            struct run_options o = {.target = target_of(protocol_at(i)->name), .seed = 1};
             struct run_result result;
             struct error e = {{0}};
             if (simulate(r, refused[k], o, &result, &e) != EXIT_USAGE)
-                fail_msg("%s is not refused on %s; add a row to tests/traces.txt", refused[k], o.target);
+                fail_msg("%s is not refused on %s; add a row to tests/traces.txt", refused[k], o.target->spec);
         }
     runner_free(r);
 }

@@ -110,11 +110,11 @@ static inline uint8_t *passes_owed(struct test_command *command, const struct te
         if (slot->command)
 
 /* discover.c. Call it while the nodes run, since it looks at their files. */
-int tests_discover(struct cluster *c, struct error *e);
+[[nodiscard]] int tests_discover(struct cluster *c, struct error *e);
 const char *tests_text(struct cluster *c, const char *format, ...) PRINTF_LIKE(2, 3); /* the history owns it */
 
 /* leftovers.c */
-int test_make_folder(struct cluster *c, struct test_slot *slot, struct error *e);
+[[nodiscard]] int test_make_folder(struct cluster *c, struct test_slot *slot, struct error *e);
 void test_keep_leftovers(struct cluster *c, struct test_slot *slot); /* call it just before its end is recorded */
 void tests_finish_leftovers(struct cluster *c); /* reads the late assertions, and removes the files */
 

@@ -35,7 +35,7 @@ struct failed_tests { /* zero-initialize it */
 char *report_text(struct bytes raw);
 char *as_one_line(char *text, size_t bytes_max); /* frees the text, and returns it with single spaces */
 
-int failed_tests_read_junit(struct failed_tests *all, struct bytes xml, struct error *e);
+[[nodiscard]] int failed_tests_read_junit(struct failed_tests *all, struct bytes xml, struct error *e);
 /* Takes a result of report_text. Skips the tests that `all` already has, since a runner may write both forms. */
 void failed_tests_read_output(struct failed_tests *all, const char *output);
 void failed_tests_free(struct failed_tests *all);
