@@ -181,7 +181,7 @@ $(dissector): targets/node/dissector.lua $(wildcard targets/protocols/*/wireshar
 	$(call say,GEN)
 	$(Q)mkdir -p $(@D) && printf '%s\n' 'local operations = {' '#include "base/cluster/operations.def"' \
 		'#include "targets/kv/primitives.def"' '}' | \
-		$(CC) -E -P -x c -I. -DCODE_NONE=255 -DNULL=nil \
+		$(CC) -E -P -x c -I. -DCODE_NONE=255 -Dnullptr=nil \
 		'-DOPERATION(constant,recorded,name,alias,command,code,argument,effect)=[code]={command,#argument},' \
 		'-DPRIMITIVE(constant,name,code,argument)=[code]={(#constant):lower(),#argument},' - | \
 		cat - $(filter %.lua,$^) >$@

@@ -170,7 +170,7 @@ struct reader {
 static inline uint8_t *writer_claim(struct writer *w, size_t size) {
     if (w->failed || size > w->capacity - w->size) {
         w->failed = true;
-        return NULL;
+        return nullptr;
     }
     uint8_t *at = w->data + w->size;
     w->size += size;
@@ -180,7 +180,7 @@ static inline uint8_t *writer_claim(struct writer *w, size_t size) {
 static inline const uint8_t *reader_take(struct reader *r, size_t size) {
     if (r->failed || size > r->size - r->offset) {
         r->failed = true;
-        return NULL;
+        return nullptr;
     }
     const uint8_t *at = r->data + r->offset;
     r->offset += size;
@@ -234,7 +234,7 @@ static inline uint64_t read_u64(struct reader *r) {
 static inline struct bytes read_bytes(struct reader *r) { /* points into the reader's memory */
     uint32_t size = read_u32(r);
     const uint8_t *at = reader_take(r, size);
-    return at ? bytes_of(at, size) : bytes_of(NULL, 0);
+    return at ? bytes_of(at, size) : bytes_of(nullptr, 0);
 }
 
 uint64_t hash_bytes(struct bytes b, uint64_t seed);
@@ -344,7 +344,7 @@ static inline struct heap_item heap_pop(struct heap *h) { /* h->count > 0 */
 static inline const struct heap_item *heap_top(struct heap *h) { /* NULL if empty; valid until the next call */
     if (h->front_count) return &h->front[h->front_count - 1];
     if (h->hole) heap_close_hole(h);
-    return h->count ? &h->items[0] : NULL;
+    return h->count ? &h->items[0] : nullptr;
 }
 void heap_clear(struct heap *h); /* keeps its memory */
 void heap_free(struct heap *h);

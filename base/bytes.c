@@ -51,5 +51,5 @@ void buffer_printf(struct buffer *b, const char *format, ...) {
 
 void buffer_free(struct buffer *b) {
     free(b->data);
-    *b = (struct buffer){0};
+    *b = (struct buffer){};
 }

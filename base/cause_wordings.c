@@ -16,19 +16,19 @@ static const struct {
 /* Returns the text in place of "%s", which the caller frees; or NULL if the kind has another wording. */
 static char *match(enum cause_kind kind, const char *text) {
     const char *wording = cause_rows[kind].wording, *gap = strstr(wording, "%s");
-    if (!gap) return strcmp(wording, text) == 0 ? xstrdup("") : NULL;
+    if (!gap) return strcmp(wording, text) == 0 ? xstrdup("") : nullptr;
 
     size_t before = (size_t)(gap - wording), after = strlen(gap + 2), size = strlen(text);
     if (strncmp(wording, "a %s", 4) == 0 && strncmp(text, "an ", 3) == 0)
         before++;
     else if (strncmp(wording, text, before) != 0)
-        return NULL;
-    if (size <= before + after || strcmp(text + size - after, gap + 2) != 0) return NULL;
+        return nullptr;
+    if (size <= before + after || strcmp(text + size - after, gap + 2) != 0) return nullptr;
     return xformat("%.*s", (int)(size - before - after), text + before);
 }
 
 static char *find_kind(struct bytes check, const char *text, enum cause_kind *kind) {
-    char *detail = NULL;
+    char *detail = nullptr;
     for (*kind = 0; *kind < CAUSE_KINDS; ++*kind) {
         const char *wording = cause_rows[*kind].wording;
         if (wording && *wording != '%' && (detail = match(*kind, text))) return detail;
@@ -48,7 +48,7 @@ struct cause_text cause_of_wording(const char *stored) {
     enum cause_kind kind = CAUSE_FAILED;
     const char *wording = end + strnlen(end, strlen(": "));
     bool is_id = cause_title(stored) && memchr(check, '/', (size_t)(end - check));
-    char *detail = is_id ? NULL : find_kind(bytes_of(check, (size_t)(end - check)), wording, &kind);
+    char *detail = is_id ? nullptr : find_kind(bytes_of(check, (size_t)(end - check)), wording, &kind);
     if (!detail) {
         format_cause(id.text, CAUSE_BYTES, "%s", stored);
         return id;

@@ -88,12 +88,12 @@ static struct parsed_id parse(const char *id) {
             if (strlen(cause_rows[kind].id) == size && memcmp(cause_rows[kind].id, slash + 1, size) == 0)
                 return (struct parsed_id){slash, slash + 1 + size, kind};
     }
-    return (struct parsed_id){0};
+    return (struct parsed_id){};
 }
 
 const char *cause_title(const char *id) {
     struct parsed_id p = parse(id);
-    return p.slash ? cause_rows[p.kind].title : NULL;
+    return p.slash ? cause_rows[p.kind].title : nullptr;
 }
 
 const char *cause_detail(const char *id) {

@@ -63,8 +63,8 @@ CODEC code_bytes(struct codec *c, struct bytes *field) {
 }
 
 CODEC codec_each_u64(struct codec *c, uint64_t *const *fields, size_t count) {
-    const uint8_t *from = c->reads ? reader_take(&c->in, 8 * count) : NULL;
-    uint8_t *to = c->reads ? NULL : writer_claim(&c->out, 8 * count);
+    const uint8_t *from = c->reads ? reader_take(&c->in, 8 * count) : nullptr;
+    uint8_t *to = c->reads ? nullptr : writer_claim(&c->out, 8 * count);
 #pragma GCC unroll 8
     for (size_t i = 0; i < count; i++) {
         if (from) memcpy(fields[i], from + 8 * i, 8);

@@ -6,7 +6,7 @@
 const struct embedded_file *embedded_find(const char *name) {
     for (size_t i = 0; i < embedded_files_count; i++)
         if (strcmp(embedded_files[i].name, name) == 0) return &embedded_files[i];
-    return NULL;
+    return nullptr;
 }
 
 bool embedded_is_in(const struct embedded_file *file, const char *folder) {

@@ -6,7 +6,7 @@
 #include "base/embedded.h"
 
 char *embedded_nearest(const char *folder, const char *typed) {
-    char *nearest = NULL;
+    char *nearest = nullptr;
     for (const struct embedded_file *file = embedded_files; file < embedded_files + embedded_files_count; file++) {
         const char *extension = strrchr(file->name, '.');
         if (!embedded_is_in(file, folder) || !extension || strcmp(extension, ".lua") != 0) continue;

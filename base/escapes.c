@@ -37,7 +37,7 @@ static bool has_at(struct bytes text, size_t at, const char *word) {
 static struct escape after_backslash(struct bytes text) {
     static const char letters[] = "abfnrtv", controls[] = "\a\b\f\n\r\t\v";
     uint32_t code, low;
-    const char *letter = text.size > 1 ? memchr(letters, text.data[1], strlen(letters)) : NULL;
+    const char *letter = text.size > 1 ? memchr(letters, text.data[1], strlen(letters)) : nullptr;
     if (letter) return of_byte(2, (uint8_t)controls[letter - letters]);
     if (read_number(text, 1, 3, 8, &code) == 3) return of_byte(4, code);
     if (has_at(text, 1, "x") && read_number(text, 2, 2, 16, &code) == 2) return of_byte(4, code);

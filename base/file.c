@@ -27,7 +27,7 @@ int file_read(const char *path, size_t bytes_max, struct buffer *out) {
 }
 
 char *file_read_text(const char *path) {
-    struct buffer text = {0};
+    struct buffer text = {};
     file_read(path, BLOCK_BYTES, &text);
     return text.data ? (char *)text.data : xstrdup("");
 }
@@ -43,7 +43,7 @@ int file_hash(const char *path, uint64_t *hash) {
     int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0) return -1;
     size_t size = fstat(fd, &st) == 0 ? (size_t)st.st_size : 0;
-    void *content = mmap(NULL, size, PROT_READ, MAP_PRIVATE, fd, 0);
+    void *content = mmap(nullptr, size, PROT_READ, MAP_PRIVATE, fd, 0);
     close(fd);
     errno = EINVAL;
     if (content == MAP_FAILED) return -1;
@@ -80,7 +80,7 @@ char *cache_path(const char *part, struct error *e) {
     if (cache && *cache == '/') return xformat("%s/harrow/%s", cache, part);
     if (home && *home == '/') return xformat("%s/.cache/harrow/%s", home, part);
     error_set(e, "there is no directory for the cache of %s; set HOME or XDG_CACHE_HOME", part);
-    return NULL;
+    return nullptr;
 }
 
 const char *temporary_folder(void) {
@@ -175,7 +175,7 @@ static int copy_entries(const char *from, const char *to, uint64_t *checksum) {
     if (count < 0) return -1;
     for (int i = 0; i < count; i++) {
         const char *name = entries[i]->d_name;
-        char *source = xformat("%s/%s", from, name), *copy = to ? xformat("%s/%s", to, name) : NULL;
+        char *source = xformat("%s/%s", from, name), *copy = to ? xformat("%s/%s", to, name) : nullptr;
         if (!failed) failed = copy_entry(source, copy, checksum);
         free(source);
         free(copy);
@@ -192,7 +192,7 @@ int folder_copy(const char *from, const char *to, uint64_t *checksum) {
 
 uint64_t folder_bytes(const char *path) {
     uint64_t bytes = 0;
-    FTS *tree = fts_open((char *[]){(char *)(uintptr_t)path, NULL}, FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, NULL);
+    FTS *tree = fts_open((char *[]){(char *)(uintptr_t)path, nullptr}, FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, nullptr);
     for (const FTSENT *entry; tree && (entry = fts_read(tree));)
         if (entry->fts_info == FTS_F) bytes += (uint64_t)entry->fts_statp->st_blocks * 512;
     if (tree) fts_close(tree);
@@ -218,7 +218,7 @@ int folder_empty(const char *path) {
 int parse_size(const char *text, uint64_t *bytes) {
     static const char units[] = "KMGT";
     const char *at = text + strspn(text, "0123456789");
-    uint64_t count = at == text ? 0 : strtoull(text, NULL, 10);
+    uint64_t count = at == text ? 0 : strtoull(text, nullptr, 10);
     if (count == 0 || count > UINT32_MAX || !*at) return -1;
     const char *unit = strchr(units, *at >= 'a' ? *at - 'a' + 'A' : *at);
     if (!unit || (at[1] && strcmp(at + 1, "B") != 0 && strcmp(at + 1, "iB") != 0)) return -1;

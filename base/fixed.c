@@ -63,5 +63,5 @@ uint32_t zipf_draw(const struct zipf *z, struct prng *p) {
 
 void zipf_free(struct zipf *z) {
     free(z->cumulative);
-    *z = (struct zipf){0};
+    *z = (struct zipf){};
 }

@@ -21,9 +21,9 @@ static size_t map64_find(const struct map64 *m, uint64_t key) {
 }
 
 uint64_t *map64_get(const struct map64 *m, uint64_t key) {
-    if (m->count == 0) return NULL;
+    if (m->count == 0) return nullptr;
     size_t at = map64_find(m, key);
-    return m->used[at] ? &m->slots[at].value : NULL;
+    return m->used[at] ? &m->slots[at].value : nullptr;
 }
 
 static void map64_grow(struct map64 *m) {
@@ -70,5 +70,5 @@ void map64_clear(struct map64 *m) {
 void map64_free(struct map64 *m) {
     free(m->slots);
     free(m->used);
-    *m = (struct map64){0};
+    *m = (struct map64){};
 }

@@ -100,5 +100,5 @@ void heap_clear(struct heap *h) {
 
 void heap_free(struct heap *h) {
     free(h->items);
-    *h = (struct heap){0};
+    *h = (struct heap){};
 }

@@ -16,16 +16,17 @@
 /* Returns the token, or a shorter text of the same fraction in `shorter`. A NUL follows the whole text. */
 static struct bytes shortened(struct json_token t, char shorter[static FRACTION_BYTES]) {
     if (t.kind != JSON_TOKEN_NUMBER || !memchr(t.text.data, '.', t.text.size)) return t.text;
-    double value = strtod((const char *)t.text.data, NULL);
+    double value = strtod((const char *)t.text.data, nullptr);
     for (int digits = DBL_DIG; digits < DBL_DECIMAL_DIG; digits++) {
         size_t size = (size_t)snprintf(shorter, FRACTION_BYTES, "%.*g", digits, value);
-        if (size < t.text.size && strpbrk(shorter, ".e") && strtod(shorter, NULL) == value) return bytes_str(shorter);
+        if (size < t.text.size && strpbrk(shorter, ".e") && strtod(shorter, nullptr) == value)
+            return bytes_str(shorter);
     }
     return t.text;
 }
 
 char *shorten_json_numbers(char *json) {
-    if (!json) return NULL;
+    if (!json) return nullptr;
     char *to = json, shorter[FRACTION_BYTES];
     struct json_token t;
     for (struct bytes rest = bytes_str(json); json_next_token(&rest, &t);) {
@@ -49,7 +50,7 @@ static bool is_shortest(const char *number, double value) {
     }
     if (count <= DBL_DIG) return true;
     snprintf(printed, sizeof printed, "%.*e", count - 2, value);
-    if (strtod(printed, NULL) == value) return false;
+    if (strtod(printed, nullptr) == value) return false;
     snprintf(printed, sizeof printed, "%.*e", count - 1, fabs(value));
     return printed[0] == digits[0] && memcmp(printed + 2, digits + 1, (size_t)count - 1) == 0;
 }
@@ -63,12 +64,12 @@ static bool is_big_number(struct json_token t) {
     (void)strtoll(number, &end, 10);
     if (end == number + t.text.size) return errno == ERANGE;
     errno = 0;
-    double value = strtod(number, NULL);
+    double value = strtod(number, nullptr);
     return errno == ERANGE || !is_shortest(number, value);
 }
 
 static char *put_big_numbers_in_quotes(const char *json, const char *opening) {
-    struct buffer out = {0};
+    struct buffer out = {};
     struct json_token t;
     const char *copied = json;
     for (struct bytes rest = bytes_str(json); json_next_token(&rest, &t);) {

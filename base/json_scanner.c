@@ -13,7 +13,7 @@ void json_start(struct json *j, struct bytes text) {
 
 void json_free(struct json *j) {
     buffer_free(&j->decoded);
-    *j = (struct json){0};
+    *j = (struct json){};
 }
 
 bool json_fail(struct json *j, const char *format, ...) {
@@ -84,7 +84,7 @@ bool json_escape(struct json *j) { /* behind the backslash */
         j->at++;
         return unicode_escape(j);
     }
-    const char *name = *j->at ? strchr(names, *j->at) : NULL;
+    const char *name = *j->at ? strchr(names, *j->at) : nullptr;
     if (!name) return json_expected(j, "an escape");
     j->at++;
     buffer_append(&j->decoded, &stands_for[name - names], 1);
@@ -238,7 +238,7 @@ int json_depth_change(struct json_token t) {
 
 /* Takes the text after the name of a field. Returns its value, without the white space around it. */
 static struct bytes value_after_name(struct bytes rest) {
-    struct bytes value = {0};
+    struct bytes value = {};
     struct json_token t;
     for (int64_t depth = 0; json_next_token(&rest, &t);) {
         uint8_t first = *t.text.data;
@@ -256,11 +256,11 @@ struct bytes json_field_text(struct bytes object, const char *name) {
         if (depth == 1 && t.kind == JSON_TOKEN_NAME &&
             bytes_equal(bytes_of(t.text.data + 1, t.text.size - 2), bytes_str(name)))
             return value_after_name(object);
-    return (struct bytes){0};
+    return (struct bytes){};
 }
 
 bool json_is_valid(struct bytes text) {
-    struct json j = {0};
+    struct json j = {};
     struct bytes raw;
     json_start(&j, text);
     bool is_valid = json_skip(&j, &raw) && json_done(&j);
@@ -284,7 +284,7 @@ void json_print_u64(uint64_t number, struct buffer *out) {
 static void print_escaped(uint8_t c, struct buffer *out) {
     static const char names[] = "\"\\bfnrt", stands_for[] = "\"\\\b\f\n\r\t";
     static const char hex[] = "0123456789abcdef";
-    const char *found = c ? strchr(stands_for, c) : NULL;
+    const char *found = c ? strchr(stands_for, c) : nullptr;
     char text[6] = {'\\', 'u', c < 0x80 ? '0' : 'd', c < 0x80 ? '0' : 'c', hex[c >> 4], hex[c & 15]};
     if (found) text[1] = names[found - stands_for];
     buffer_append(out, text, found ? 2 : sizeof text);

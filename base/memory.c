@@ -31,8 +31,8 @@ void *xmalloc(size_t size) {
 
 void *xmalloc_large(size_t size) {
     if (size < 2 * HUGE_PAGE_BYTES) return xmalloc(size);
-    void *memory = NULL;
-    if (posix_memalign(&memory, HUGE_PAGE_BYTES, size)) memory = NULL;
+    void *memory = nullptr;
+    if (posix_memalign(&memory, HUGE_PAGE_BYTES, size)) memory = nullptr;
     checked(memory, size);
     /* Only whole pages, so that the last one cannot exceed a memory budget. Not every kernel has huge pages. */
     (void)madvise(memory, size / HUGE_PAGE_BYTES * HUGE_PAGE_BYTES, MADV_HUGEPAGE);
@@ -54,7 +54,7 @@ char *xstrdup(const char *text) {
 }
 
 char *xvformat(const char *format, va_list args) {
-    char *text = NULL;
+    char *text = nullptr;
     if (vasprintf(&text, format, args) < 0) out_of_memory(strlen(format));
     return text;
 }
@@ -120,6 +120,6 @@ void arena_free(struct arena *a) {
         next = block->next;
         free(block);
     }
-    a->first = a->current = NULL;
+    a->first = a->current = nullptr;
     a->held_bytes = 0;
 }

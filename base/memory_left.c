@@ -28,8 +28,9 @@ static char *read_text(const char *folder, const char *name) {
 
 /* Returns the number after the label in the first line that begins with it, or UNKNOWN. */
 static uint64_t read_number(const char *folder, const char *name, const char *label) {
-    char *text = read_text(folder, name), *line = text, *end = NULL;
-    while (line && strncmp(line, label, strlen(label)) != 0) line = strchr(line, '\n') ? strchr(line, '\n') + 1 : NULL;
+    char *text = read_text(folder, name), *line = text, *end = nullptr;
+    while (line && strncmp(line, label, strlen(label)) != 0)
+        line = strchr(line, '\n') ? strchr(line, '\n') + 1 : nullptr;
     uint64_t number = line ? strtoull(line + strlen(label), &end, 10) : UNKNOWN;
     if (line && end == line + strlen(label)) number = UNKNOWN;
     free(text);

@@ -61,5 +61,5 @@ void notes_drop(struct notes *n, enum note_trait trait) {
 void notes_free(struct notes *n) {
     for (size_t i = 0; i < n->count; i++) free((void *)(uintptr_t)n->items[i].text);
     free(n->items);
-    *n = (struct notes){0};
+    *n = (struct notes){};
 }

@@ -25,7 +25,7 @@ char *program_find_in(const char *folders, const char *name) {
         free(candidate);
         folders += length + (folders[length] == ':');
     }
-    return NULL;
+    return nullptr;
 }
 
 const char *program_path(void) {
@@ -34,7 +34,7 @@ const char *program_path(void) {
 }
 
 char *program_find(const char *name) {
-    if (strchr(name, '/')) return is_program(name) ? xstrdup(name) : NULL;
+    if (strchr(name, '/')) return is_program(name) ? xstrdup(name) : nullptr;
     char *found = program_find_in(program_path(), name);
     return found ? found : program_find_in(SBIN_FOLDERS, name);
 }
@@ -46,7 +46,7 @@ char *program_find_file(const char *name) {
 }
 
 const char *program_exec_failure(const char *path, int error) {
-    FILE *in = error == ENOENT ? fopen(path, "re") : NULL;
+    FILE *in = error == ENOENT ? fopen(path, "re") : nullptr;
     if (!in) return strerror(error);
     char line[256];
     bool has_crlf = fgets(line, sizeof line, in) && strncmp(line, "#!", 2) == 0 && strchr(line, '\r');
@@ -62,7 +62,7 @@ bool program_may_contain(const char *name, const char *text) {
     free(path);
     if (fd < 0) return true;
     size_t size = fstat(fd, &st) == 0 ? (size_t)st.st_size : 0;
-    void *file = size < SELFMAG ? MAP_FAILED : mmap(NULL, size, PROT_READ, MAP_PRIVATE, fd, 0);
+    void *file = size < SELFMAG ? MAP_FAILED : mmap(nullptr, size, PROT_READ, MAP_PRIVATE, fd, 0);
     close(fd);
     if (file == MAP_FAILED) return true;
     bool may = memcmp(file, ELFMAG, SELFMAG) != 0 || memmem(file, size, text, strlen(text));

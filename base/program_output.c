@@ -46,11 +46,11 @@ static off_t size_of(int fd) {
 /* Returns whether the command succeeded. A wrapper may ignore its arguments and start a server, so the whole group is
  * killed in the end. The command is reaped only then, which keeps its id from being reused. */
 static bool finish(pid_t pid, int output, int errors, size_t bytes_max) {
-    siginfo_t ended = {0};
+    siginfo_t ended = {};
     for (int waited_ms = 0; waited_ms < PATIENCE_MS; waited_ms++) {
         if (waitid(P_PID, (id_t)pid, &ended, WEXITED | WNOHANG | WNOWAIT) || ended.si_pid) break;
         if (size_of(output) + size_of(errors) > (off_t)bytes_max) break;
-        poll(NULL, 0, 1);
+        poll(nullptr, 0, 1);
     }
     kill(-pid, SIGKILL);
     int status = -1;
@@ -92,15 +92,15 @@ static const char *find_version(char *text) {
         for (char *last = word + strlen(word) - 1; ispunct((unsigned char)*last);) *last-- = 0;
         return word;
     }
-    return NULL;
+    return nullptr;
 }
 
 json_t *program_describe(const char *name, const char *const *ask) {
     char *path = program_find_file(name);
-    if (!path) return NULL;
+    if (!path) return nullptr;
     bool answered = false;
-    char *answer = ask && *ask ? program_output(ask, &answered) : NULL;
-    const char *version = answered ? find_version(answer) : NULL;
+    char *answer = ask && *ask ? program_output(ask, &answered) : nullptr;
+    const char *version = answered ? find_version(answer) : nullptr;
     json_t *program = json_pack("{s:o, s:o}", "path", json_text(path), "version", json_text_or_null(version));
     uint64_t hash;
     if (!version && file_hash(path, &hash) == 0) json_object_set_new(program, "hash", json_sprintf("%016lx", hash));

@@ -46,7 +46,7 @@ static rlim_t lower_of(rlim_t a, rlim_t b) {
 }
 
 static struct rlimit limit_of(const struct resource *r) {
-    struct rlimit limit = {0};
+    struct rlimit limit = {};
     getrlimit((__rlimit_resource_t)r->id, &limit);
     return limit;
 }

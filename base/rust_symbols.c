@@ -81,23 +81,23 @@ static void skip_list(struct parser *p) {
         else if (accept_letter(p, 'K'))
             skip_constant(p);
         else
-            read_part(p, NULL);
+            read_part(p, nullptr);
     }
 }
 
 static void skip_function_type(struct parser *p) {
     skip_number_after(p, 'G');
     accept_letter(p, 'U');
-    if (accept_letter(p, 'K') && !accept_letter(p, 'C')) read_identifier(p, NULL);
+    if (accept_letter(p, 'K') && !accept_letter(p, 'C')) read_identifier(p, nullptr);
     skip_list(p);
-    read_part(p, NULL);
+    read_part(p, nullptr);
 }
 
 static void skip_trait_object(struct parser *p) {
     skip_number_after(p, 'G');
     while (!accept_letter(p, 'E') && !p->reader.failed) {
-        if (accept_letter(p, 'p')) read_identifier(p, NULL); /* an associated type */
-        read_part(p, NULL);
+        if (accept_letter(p, 'p')) read_identifier(p, nullptr); /* an associated type */
+        read_part(p, nullptr);
     }
     skip_number_after(p, 'L');
 }
@@ -105,14 +105,14 @@ static void skip_trait_object(struct parser *p) {
 static void skip_unnamed_type(struct parser *p, int letter) {
     switch (letter) {
     case 'A':
-        read_part(p, NULL);
+        read_part(p, nullptr);
         skip_constant(p);
         break;
     case 'R':
     case 'Q': skip_number_after(p, 'L'); /* fall through */
     case 'S':
     case 'P':
-    case 'O': read_part(p, NULL); break;
+    case 'O': read_part(p, nullptr); break;
     case 'T': skip_list(p); break;
     case 'F': skip_function_type(p); break;
     case 'D': skip_trait_object(p); break;
@@ -124,14 +124,14 @@ static void read_nested_name(struct parser *p, struct buffer *out) {
     int kind = read_u8(&p->reader);
     read_part(p, out);
     put(out, kind == 'C' ? "::{{closure}}" : kind == 'S' ? "::{{shim}}" : "::");
-    read_identifier(p, kind == 'C' || kind == 'S' ? NULL : out);
+    read_identifier(p, kind == 'C' || kind == 'S' ? nullptr : out);
 }
 
 /* M is an `impl` of a type, X one of a trait for a type, and Y a default method of a trait. */
 static void read_impl(struct parser *p, int letter, struct buffer *out) {
     if (letter != 'Y') { /* the module that has it */
         skip_number_after(p, 's');
-        read_part(p, NULL);
+        read_part(p, nullptr);
     }
     put(out, letter == 'M' ? "" : "<");
     read_part(p, out);
@@ -175,7 +175,7 @@ static struct parser parser_of(const char *symbol) {
 static char *text_of(struct parser *p, void (*read)(struct parser *, struct buffer *)) {
     struct buffer text = {};
     read(p, &text);
-    char *result = p->reader.failed ? NULL : xstrdup(buffer_text(&text));
+    char *result = p->reader.failed ? nullptr : xstrdup(buffer_text(&text));
     buffer_free(&text);
     return result;
 }
@@ -187,7 +187,7 @@ char *rust_symbol_name(const char *symbol) {
 
 char *rust_symbol_crate(const char *symbol) {
     struct parser whole = parser_of(symbol), crate = whole;
-    read_part(&whole, NULL);
+    read_part(&whole, nullptr);
     crate.reader.offset = whole.first_crate_offset;
-    return whole.first_crate_offset ? text_of(&crate, read_identifier) : NULL;
+    return whole.first_crate_offset ? text_of(&crate, read_identifier) : nullptr;
 }

@@ -28,7 +28,7 @@ static struct bytes text_of(const struct named_secret *n) {
 static const struct named_secret *find(const struct secret_set *s, struct bytes name) {
     for (size_t i = 0; i < s->count; i++)
         if (bytes_equal(bytes_str(s->items[i].name), name)) return &s->items[i];
-    return NULL;
+    return nullptr;
 }
 
 const struct named_secret *secret_set_find(const struct secret_set *s, const char *name) {
@@ -85,7 +85,7 @@ void secret_set_free(struct secret_set *s) {
 
 /* Returns the offset of the first occurrence from `at` on, or the size of the text. */
 static size_t offset_of(struct bytes text, size_t at, struct bytes part) {
-    const uint8_t *found = at < text.size ? memmem(text.data + at, text.size - at, part.data, part.size) : NULL;
+    const uint8_t *found = at < text.size ? memmem(text.data + at, text.size - at, part.data, part.size) : nullptr;
     return found ? (size_t)(found - text.data) : text.size;
 }
 
@@ -152,7 +152,7 @@ static void add_spelling(struct secret_set *s, const char *label, struct bytes s
 
 /* Returns the shortest secret that contains the bytes, so the whole of one if possible, or NULL. */
 static const struct named_secret *find_container(const struct secret_set *s, struct bytes part) {
-    const struct named_secret *best = NULL;
+    const struct named_secret *best = nullptr;
     for (const struct named_secret *n = s->items; n < s->items + s->count; n++) {
         if (n->is_spelling || offset_of(text_of(n), 0, part) == n->text.size) continue;
         if (!best || n->text.size < best->text.size ||
@@ -198,7 +198,7 @@ void secrets_conceal(struct secret_set *s, const char *label, struct bytes text,
 char *secrets_first_missing(const struct secret_set *s, struct bytes text) {
     for (struct reference r = {}; (r = next_reference(text, r.end)).start < text.size;)
         if (!find(s, r.name)) return xformat("%.*s", (int)r.name.size, (const char *)r.name.data);
-    return NULL;
+    return nullptr;
 }
 
 void secrets_resolve(const struct secret_set *s, struct bytes text, struct buffer *out) {

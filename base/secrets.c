@@ -248,7 +248,7 @@ struct search {
 
 static struct escape escape_in(const struct search *s, size_t at) {
     return may_begin_escape(s->text.data[at]) ? escape_at(bytes_of(s->text.data + at, s->text.size - at))
-                                              : (struct escape){0};
+                                              : (struct escape){};
 }
 
 /* Whether the text ends at this offset, or perhaps in the middle of an escape that begins there. */
@@ -325,7 +325,7 @@ static void try_after(struct search *s, size_t start, uint8_t first, size_t at) 
 }
 
 static struct search search(struct bytes text, uint8_t *masked) {
-    const uint8_t *newline = text.size ? memrchr(text.data, '\n', text.size) : NULL;
+    const uint8_t *newline = text.size ? memrchr(text.data, '\n', text.size) : nullptr;
     struct search s = {text, masked, newline ? (size_t)(newline + 1 - text.data) : 0, text.size, text.size};
     for (size_t at = 0; at < text.size; at++) {
         struct escape e = escape_in(&s, at);
@@ -349,7 +349,7 @@ void secrets_mark(struct bytes text, uint8_t *marks) {
 }
 
 bool secrets_hide(void *text, size_t size) {
-    struct buffer copy = {0};
+    struct buffer copy = {};
     bool has_masked = secrets_hidden(bytes_of(text, size), &copy).data != text;
     if (has_masked) memcpy(text, copy.data, size);
     buffer_free(&copy);
@@ -398,7 +398,7 @@ struct bytes secret_stream_pass(struct secret_stream *s, struct bytes piece, boo
 
     s->decided = size - found.undecided > HELD_BYTES_MAX ? size : found.undecided;
     s->returned = holds_nothing ? size : MAX(from, s->decided);
-    return s->returned > from ? bytes_of(s->masked.data + from, s->returned - from) : (struct bytes){0};
+    return s->returned > from ? bytes_of(s->masked.data + from, s->returned - from) : (struct bytes){};
 }
 
 struct bytes secret_stream_plain(const struct secret_stream *s, struct bytes returned) {
@@ -408,5 +408,5 @@ struct bytes secret_stream_plain(const struct secret_stream *s, struct bytes ret
 void secret_stream_free(struct secret_stream *s) {
     buffer_free(&s->plain);
     buffer_free(&s->masked);
-    *s = (struct secret_stream){0};
+    *s = (struct secret_stream){};
 }

@@ -74,7 +74,7 @@ static bool has_extra_word(const char *typed, const char *name) { /* as commit_i
 }
 
 const char *nearest_name(const char *typed, const char *const *names, size_t count) {
-    const char *nearest = NULL;
+    const char *nearest = nullptr;
     size_t least = strlen(typed) / 3 + 2;
     for (size_t i = 0; i < count; i++) {
         size_t distance = edit_distance(typed, names[i]);

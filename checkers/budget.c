@@ -49,7 +49,7 @@ void checks_watch_interrupts(const volatile sig_atomic_t *interrupts) {
 
 bool checks_end_watch(void) {
     bool expired = watch.expired;
-    watch = (struct watch){0};
+    watch = (struct watch){};
     return expired;
 }
 
@@ -76,7 +76,7 @@ static bool exceeds_allowance(void) {
 
 bool checks_end_allowance(void) {
     bool exceeded = exceeds_allowance();
-    allowance = (struct allowance){0};
+    allowance = (struct allowance){};
     return exceeded;
 }
 
@@ -136,7 +136,7 @@ struct budget budget_to_explain(const struct budget *whole) {
 }
 
 struct check_options budget_left_as_options(const struct budget *b, const struct check_options *o) {
-    struct check_options left = o ? *o : (struct check_options){0};
+    struct check_options left = o ? *o : (struct check_options){};
     uint64_t now = now_ns(CLOCK_MONOTONIC);
     left.deadline_ms = (b->deadline_ns > now ? b->deadline_ns - now : 0) / NS_PER_MS + 1;
     left.memory_bytes_max = b->memory_bytes_max - b->memory_bytes;
@@ -191,16 +191,16 @@ static void *memory_keep(struct memory *m, void *block) {
 }
 
 void *memory_take(struct memory *m, uint64_t count, size_t size) {
-    return memory_claim(m, (count + 1) * size) ? memory_keep(m, xmalloc_large((count + 1) * size)) : NULL;
+    return memory_claim(m, (count + 1) * size) ? memory_keep(m, xmalloc_large((count + 1) * size)) : nullptr;
 }
 
 void *memory_zeros(struct memory *m, uint64_t count, size_t size) {
-    return memory_claim(m, (count + 1) * size) ? memory_keep(m, xcalloc(count + 1, size)) : NULL;
+    return memory_claim(m, (count + 1) * size) ? memory_keep(m, xcalloc(count + 1, size)) : nullptr;
 }
 
 void *memory_nones(struct memory *m, uint64_t count, size_t size) {
     void *block = memory_take(m, count, size);
-    return block ? memset(block, 0xff, (count + 1) * size) : NULL;
+    return block ? memset(block, 0xff, (count + 1) * size) : nullptr;
 }
 
 uint32_t *memory_indexes(struct memory *m, uint32_t count) {

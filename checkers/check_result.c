@@ -17,7 +17,7 @@ void check_result_free(struct check_result *r) {
     for (uint32_t i = 0; i < r->exercises_count; i++) free(r->exercises[i].name);
     free(r->exercises);
     free(r->limits);
-    *r = (struct check_result){0};
+    *r = (struct check_result){};
 }
 
 void result_exercise(struct check_result *out, const char *name, bool done) {
@@ -158,7 +158,7 @@ void result_require_evidence(struct check_result *out) {
 void result_explain(struct check_result *out, struct buffer *text) {
     free(out->explanation);
     out->explanation = buffer_text(text);
-    *text = (struct buffer){0};
+    *text = (struct buffer){};
 }
 
 void result_set_untested(struct check_result *out, const char *why) {
@@ -194,7 +194,7 @@ void result_ops(struct check_result *out, const uint32_t *ops, uint32_t count) {
 }
 
 void result_show_ops(struct check_result *out, const struct history *h, const uint32_t *ops, uint32_t count) {
-    struct buffer table = {0};
+    struct buffer table = {};
     result_ops(out, ops, count);
     check_print_ops(h, out->ops, out->ops_count, &table);
     result_explain(out, &table);
@@ -214,7 +214,7 @@ void result_blame(struct check_result *out, uint32_t op, const char *format, ...
 
 /* NULL if nothing is. */
 static const char *wrong_with(const struct history *h, uint32_t op) {
-    const char *wrong = NULL;
+    const char *wrong = nullptr;
     if (op && h->invoke_ns[op] < h->invoke_ns[op - 1]) wrong = "was invoked before its predecessor";
     if (h->status[op] > OP_INFO) wrong = "has no known status";
     if (h->status[op] != OP_PENDING && h->complete_ns[op] < h->invoke_ns[op]) wrong = "ended before it began";

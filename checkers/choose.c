@@ -93,7 +93,7 @@ static bool note_read(void *context, uint32_t op, struct access a) {
  * read found nothing. */
 static struct buffer held_at_first(const struct history *h, struct budget *b) {
     uint64_t bytes = ((uint64_t)h->count + h->pool_count) * ACCESS_BYTES;
-    if (!budget_claim(b, bytes)) return (struct buffer){0};
+    if (!budget_claim(b, bytes)) return (struct buffer){};
     struct writes writes = {.h = h};
     struct first_value first = {.writes = &writes};
     values_clear(&writes.values);
@@ -117,7 +117,7 @@ static struct history with_first_writes(const struct history *h, const struct ac
                                         bool transactions) {
     struct history copy = history_view(h, h->count + count);
     uint32_t name = write_step_name(h), process = 0;
-    copy.overridden = NULL;
+    copy.overridden = nullptr;
     copy.pool_capacity = h->pool_count + 4 * count;
     copy.pool = xmalloc_large(copy.pool_capacity * sizeof *copy.pool);
     if (h->pool_count) memcpy(copy.pool, h->pool, h->pool_count * sizeof *copy.pool);
@@ -212,8 +212,8 @@ static bool returns_tokens(const struct history *h) {
  * acquires completed are in order. */
 static bool tokens_may_fall(const struct history *h) {
     if (!returns_tokens(h)) return false;
-    struct budget b = budget_of(NULL);
-    struct map64 last = {0}; /* by key */
+    struct budget b = budget_of(nullptr);
+    struct map64 last = {}; /* by key */
     uint32_t *ops = xmalloc_large(h->count * sizeof *ops), count = 0;
     for (uint32_t op = 0; op < h->count; op++)
         if (has_name(h, op, "acquire") && h->status[op] == OP_OK) ops[count++] = op;
@@ -266,18 +266,18 @@ static const struct rival {
     {"counter", "g-counter", WEAKER | BINDING, is_g_counter, "a counter whose reads may be stale until the final ones"},
     {"counter", "pn-counter", WEAKER | BINDING, is_pn_counter,
      "a counter whose reads may be stale until the final ones"},
-    {"counter", "kv", STRICTER, NULL, "a linearizable counter"},
+    {"counter", "kv", STRICTER, nullptr, "a linearizable counter"},
     {"set-full", "g-set", WEAKER, has_final_reads, "a set whose reads may repeat elements"},
-    {"set-full", "g-set", STRICTER | WEAKER, NULL, "an eventually consistent set"},
-    {"set-full", "linearizable-set", STRICTER, NULL, "a linearizable set"},
-    {"set-full", "monotonic", STRICTER, NULL, "rows [value, time] whose values must grow"},
-    {"queue", "total-queue", STRICTER | WEAKER, NULL, "a queue that must deliver each element at least once"},
-    {"queue", "fifo", STRICTER, NULL, "a first-in, first-out queue"},
-    {"queue", "fifo-at-least-once", WEAKER, NULL, "a queue that may deliver an element again"},
+    {"set-full", "g-set", STRICTER | WEAKER, nullptr, "an eventually consistent set"},
+    {"set-full", "linearizable-set", STRICTER, nullptr, "a linearizable set"},
+    {"set-full", "monotonic", STRICTER, nullptr, "rows [value, time] whose values must grow"},
+    {"queue", "total-queue", STRICTER | WEAKER, nullptr, "a queue that must deliver each element at least once"},
+    {"queue", "fifo", STRICTER, nullptr, "a first-in, first-out queue"},
+    {"queue", "fifo-at-least-once", WEAKER, nullptr, "a queue that may deliver an element again"},
     {"mutex", "fenced-mutex", STRICTER, tokens_may_fall, "a lock with fencing tokens"},
     {"mutex", "fenced-lock", WEAKER, returns_tokens, "a lock that can be lost"},
     {"mutex", "reentrant-mutex", WEAKER, always, "a lock that its holder can acquire again"},
-    {"mutex", "owned-mutex", STRICTER, NULL, "a lock that only its holder can release"},
+    {"mutex", "owned-mutex", STRICTER, nullptr, "a lock that only its holder can release"},
 };
 
 /* A rival that merely fits changes no verdict, so it must not slow down the check of a large history. */
@@ -296,7 +296,7 @@ struct choice {
 /* Makes the verdict unknown. `valid` describes the reading that accepts the history. The result holds the violation of
  * `model`, and keeps its counterexample. */
 static void doubt(const char *valid, const char *model, struct check_result *out) {
-    struct buffer text = {0};
+    struct buffer text = {};
     if (out->explanation) {
         buffer_printf(&text, "With --model %s:\n%s", model, out->explanation);
         result_explain(out, &text);
@@ -378,7 +378,7 @@ static bool try_rivals(struct choice *c) {
 static void try_initial_value(struct choice *c, struct value initial, bool transactions, struct buffer *why) {
     struct check_options left = budget_left_as_options(&c->budget, c->o);
     struct check_result r;
-    struct buffer value = {0};
+    struct buffer value = {};
     left.verdict_only = true;
     left.initial = initial;
     checker_check(transactions ? checker_find("multi-register") : c->first, c->h, &left, &r);
@@ -420,9 +420,9 @@ static bool has_only_puts(const struct history *h) {
 
 /* Tries the readings of an invalid history that are not a matter of the model. */
 static void try_other_readings(struct choice *c) {
-    struct buffer why = {0};
+    struct buffer why = {};
     bool transactions = is_word_of("rw-register multi-register", c->first->name);
-    struct buffer held = transactions || c->first->takes_initial ? held_at_first(c->h, &c->budget) : (struct buffer){0};
+    struct buffer held = transactions || c->first->takes_initial ? held_at_first(c->h, &c->budget) : (struct buffer){};
     const struct access *first = (const void *)held.data;
     uint32_t count = (uint32_t)(held.size / sizeof *first);
     if (count) try_initial_value(c, first[0].value, transactions, &why);

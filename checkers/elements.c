@@ -4,7 +4,7 @@
 #define CLAIMED_AHEAD 256u /* so that most calls need not compute the claim */
 
 uint64_t *map_put(struct map64 *m, uint64_t key, bool *fresh, struct budget *b, uint64_t *claimed) {
-    return budget_claim_up_to(b, claimed, map64_bytes(m, 1)) ? map64_put(m, key, fresh) : NULL;
+    return budget_claim_up_to(b, claimed, map64_bytes(m, 1)) ? map64_put(m, key, fresh) : nullptr;
 }
 
 void element_table_start(struct element_table *t, const struct history *h, struct budget *b) {

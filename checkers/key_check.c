@@ -50,7 +50,7 @@ bool finding_name(struct finding *f, const struct history *h, struct value eleme
 
 void finding_name_key(struct finding *f, const struct history *h, uint32_t key, const char *noun) {
     if (key == NO_STRING) return;
-    struct buffer line = {0};
+    struct buffer line = {};
     struct phrase name = noun ? show("%s %s", noun, show_text(h, key).text) : show_key(h, key);
     buffer_printf(&line, "%s: %.*s", name.text, (int)f->line.size, (const char *)f->line.data);
     buffer_free(&f->line);
@@ -60,13 +60,13 @@ void finding_name_key(struct finding *f, const struct history *h, uint32_t key, 
 void finding_free(struct finding *f) {
     buffer_free(&f->line);
     free(f->ops);
-    *f = (struct finding){0};
+    *f = (struct finding){};
 }
 
 #define OPS_SHOWN_MAX 100u
 
 void finding_report(struct finding *f, const struct history *h, struct check_result *out) {
-    struct buffer text = {0};
+    struct buffer text = {};
     result_set(out, VERDICT_INVALID, "%s", buffer_text(&f->line));
     out->violations = f->violations;
     if (f->cause != CAUSE_FAILED) result_cause(out, f->cause, "");
@@ -141,7 +141,7 @@ static void add_other_losses(struct key_check *k, key_judge *judge, const struct
     uint64_t lost = first.lost;
     uint32_t keys = 1;
     bool exact = true;
-    k->finding = (struct finding){0};
+    k->finding = (struct finding){};
     for (; g < groups->count && !budget_spent_now(&k->budget); g++) {
         judge_group(k, judge, groups, g);
         lost += k->finding.lost;

@@ -62,7 +62,7 @@ const char *harrow_history_error(const harrow_history *h) {
 static void clear(harrow_history *h) {
     history_clear(h->columns);
     map64_clear(&h->process_state);
-    h->import = (struct import_result){0};
+    h->import = (struct import_result){};
     h->imported = false;
     h->time_ns = 0;
 }
@@ -83,7 +83,7 @@ static int imported(harrow_history *h, int failed) {
     }
     const struct history *c = h->columns;
     for (uint32_t op = 0; op < c->count; op++) {
-        uint64_t *state = map64_put(&h->process_state, c->process[op], NULL), end_ns = c->invoke_ns[op];
+        uint64_t *state = map64_put(&h->process_state, c->process[op], nullptr), end_ns = c->invoke_ns[op];
         *state = c->status[op] == OP_PENDING ? (uint64_t)op + 1
                  : c->status[op] == OP_INFO  ? PROCESS_RETIRED
                                              : PROCESS_IDLE;
@@ -177,7 +177,7 @@ int64_t harrow_history_invoke(harrow_history *h, uint64_t time_ns, uint32_t proc
     uint32_t id = key ? history_intern(h->columns, key) : NO_STRING;
     history_forget_origin(h->columns); /* the file no longer has the whole history */
     uint32_t op = history_invoke(h->columns, time_ns, time_ns, process, NODE_NONE, f, id, value);
-    *map64_put(&h->process_state, process, NULL) = (uint64_t)op + 1;
+    *map64_put(&h->process_state, process, nullptr) = (uint64_t)op + 1;
     h->time_ns = time_ns;
     return op;
 }
@@ -199,7 +199,7 @@ int harrow_history_complete(harrow_history *h, uint64_t time_ns, int64_t operati
     uint32_t op = (uint32_t)operation;
     history_forget_origin(c);
     history_complete(c, op, time_ns, status, value, NO_STRING);
-    *map64_put(&h->process_state, c->process[op], NULL) = status == OP_INFO ? PROCESS_RETIRED : PROCESS_IDLE;
+    *map64_put(&h->process_state, c->process[op], nullptr) = status == OP_INFO ? PROCESS_RETIRED : PROCESS_IDLE;
     h->time_ns = time_ns;
     return 0;
 }
@@ -207,35 +207,35 @@ int harrow_history_complete(harrow_history *h, uint64_t time_ns, int64_t operati
 static const struct checker *checker_at(size_t i) {
     size_t count;
     const struct checker *all = checkers_all(&count);
-    return i < count ? &all[i] : NULL;
+    return i < count ? &all[i] : nullptr;
 }
 
 const char *harrow_check_name(size_t i) {
-    return checker_at(i) ? checker_at(i)->name : NULL;
+    return checker_at(i) ? checker_at(i)->name : nullptr;
 }
 
 const char *harrow_check_doc(size_t i) {
-    return checker_at(i) ? checker_at(i)->doc : NULL;
+    return checker_at(i) ? checker_at(i)->doc : nullptr;
 }
 
 const char *harrow_check_also(size_t i) {
-    return checker_at(i) && checker_at(i)->also ? checker_at(i)->also : checker_at(i) ? "" : NULL;
+    return checker_at(i) && checker_at(i)->also ? checker_at(i)->also : checker_at(i) ? "" : nullptr;
 }
 
 const char *harrow_check_functions(size_t i) {
-    return checker_at(i) ? checker_at(i)->functions : NULL;
+    return checker_at(i) ? checker_at(i)->functions : nullptr;
 }
 
 /* Of an older program the options are shorter; what is missing is zero. */
 static harrow_options whole_options(const harrow_options *given) {
-    harrow_options o = {0};
+    harrow_options o = {};
     if (given) memcpy(&o, given, given->size < sizeof o ? given->size : sizeof o);
     return o;
 }
 
 const char *harrow_check_guess(const harrow_history *h, const harrow_options *given) {
-    const struct checker *c = checker_guess(h->columns, whole_options(given).consistency != NULL);
-    return c ? c->name : NULL;
+    const struct checker *c = checker_guess(h->columns, whole_options(given).consistency != nullptr);
+    return c ? c->name : nullptr;
 }
 
 static int options_of(harrow_history *h, const harrow_options *given, struct check_options *out) {
@@ -259,7 +259,7 @@ harrow_result *library_result(const struct check_result *r) {
 
 const char *harrow_history_describe(harrow_history *h, uint32_t operation) {
     const struct history *c = h->columns;
-    if (operation >= c->count) return NULL;
+    if (operation >= c->count) return nullptr;
     h->described.size = 0;
     print_op(c, operation, &h->described);
     return buffer_text(&h->described);
@@ -270,20 +270,20 @@ const struct check_result *library_result_inside(const harrow_result *r) {
 }
 
 static const struct checker *checker_for(harrow_history *h, const char *name, struct check_options *o) {
-    const struct checker *c = name ? checker_find(name) : checker_guess(h->columns, o->consistency != NULL);
+    const struct checker *c = name ? checker_find(name) : checker_guess(h->columns, o->consistency != nullptr);
     if (!c && name) {
         refuse_check_name(name, &h->error);
     } else if (!c) {
-        refuse_history(h->columns, o->consistency != NULL, &h->error);
+        refuse_history(h->columns, o->consistency != nullptr, &h->error);
     } else if (name && model_options_parse(c, name, h->columns, o, &h->error)) {
-        return NULL;
+        return nullptr;
     } else if (o->initial.kind != VALUE_NIL && !c->takes_initial) {
         error_set(&h->error, "an initial value does not apply to %s, only to register, cas-register and multi-register",
                   c->name);
-        return NULL;
+        return nullptr;
     } else if (o->consistency && !c->takes_consistency) {
         error_set(&h->error, "a consistency model applies only to list-append and rw-register, not to %s", c->name);
-        return NULL;
+        return nullptr;
     }
     return c;
 }
@@ -305,9 +305,9 @@ uint64_t library_time_left_ms(uint64_t deadline_ms, uint64_t start_ns) {
 
 harrow_result *library_check(harrow_history *h, const char *check, bool choose, const harrow_options *given) {
     struct check_options o;
-    if (options_of(h, given, &o)) return NULL;
+    if (options_of(h, given, &o)) return nullptr;
     const struct checker *c = checker_for(h, check, &o);
-    if (!c) return NULL;
+    if (!c) return nullptr;
     struct budget b = budget_of(&o);
     harrow_result *r = xcalloc(1, sizeof *r);
     if (choose) {
@@ -337,7 +337,7 @@ static struct history *load_reading(void *context, const struct field_map *field
     if (history_file_import(r->first->file, &o, h->columns, &h->import, e) ||
         (r->steps->adapt && r->steps->adapt(r->steps->context, h, e))) {
         harrow_history_free(h);
-        return NULL;
+        return nullptr;
     }
     assert(!r->other);
     r->other = h;
@@ -348,7 +348,7 @@ static bool check_reading(void *context, uint64_t deadline_ms, enum verdict *ver
     struct rereading *r = context;
     harrow_result *result = r->steps->check(r->steps->context, r->other, deadline_ms);
     if (result) *verdict = result->result.verdict;
-    bool checked = result != NULL;
+    bool checked = result != nullptr;
     harrow_result_free(result);
     return checked;
 }
@@ -356,7 +356,7 @@ static bool check_reading(void *context, uint64_t deadline_ms, enum verdict *ver
 static void drop_reading(void *context) {
     struct rereading *r = context;
     harrow_history_free(r->other);
-    r->other = NULL;
+    r->other = nullptr;
 }
 
 void library_review(harrow_history *h, const struct library_steps *steps, uint64_t deadline_ms, harrow_result *r) {
@@ -386,14 +386,14 @@ harrow_result *harrow_check(harrow_history *h, const char *check, const harrow_o
     struct plain_check k = {check, whole_options(given)};
     k.options.size = sizeof k.options;
     k.options.verdict_only = true;
-    const struct library_steps steps = {&k, NULL, check_again};
+    const struct library_steps steps = {&k, nullptr, check_again};
     if (r) library_review(h, &steps, library_time_left_ms(k.options.deadline_ms, start_ns), r);
     return r;
 }
 
 bool library_order(harrow_history *h, const char *check, const harrow_options *given, struct found_order *f) {
     struct check_options o;
-    const struct checker *c = options_of(h, given, &o) ? NULL : checker_for(h, check, &o);
+    const struct checker *c = options_of(h, given, &o) ? nullptr : checker_for(h, check, &o);
     return c && find_order(c, h->columns, &o, f, &h->error);
 }
 
@@ -431,7 +431,7 @@ const char *harrow_result_judged(const harrow_result *r, uint64_t *count) {
 }
 
 const char *harrow_result_left_out(const harrow_result *r, size_t i, uint64_t *count, const char **why) {
-    if (i >= r->result.left_out_count) return NULL;
+    if (i >= r->result.left_out_count) return nullptr;
     const struct left_out *l = &r->result.left_out[i];
     if (count) *count = l->count;
     if (why) *why = l->why;
@@ -452,7 +452,7 @@ void harrow_result_free(harrow_result *r) {
 
 static const struct picture_order *order_at(const harrow_result *r, size_t i) {
     const struct picture *p = r->result.picture;
-    return p && i < p->orders_count ? &p->orders[i] : NULL;
+    return p && i < p->orders_count ? &p->orders[i] : nullptr;
 }
 
 int harrow_result_maybe_fewer(const harrow_result *r) {
@@ -476,20 +476,20 @@ uint32_t harrow_result_order_operation(const harrow_result *r, size_t i, size_t 
 
 const char *harrow_result_order_state(const harrow_result *r, size_t i, size_t k) {
     const struct picture_order *o = order_at(r, i);
-    if (!o || k > o->steps_count) return NULL;
+    if (!o || k > o->steps_count) return nullptr;
     return k ? o->steps[k - 1].text : r->result.picture->initial;
 }
 
 const char *harrow_result_left_over(const harrow_result *r, size_t i, size_t k, uint32_t *operation) {
     const struct picture_order *o = order_at(r, i);
-    if (!o || k >= o->left_count) return NULL;
+    if (!o || k >= o->left_count) return nullptr;
     if (operation) *operation = o->left[k].op;
     return o->left[k].text;
 }
 
 const char *harrow_result_edge(const harrow_result *r, size_t i, uint32_t *from, uint32_t *to, const char **kind) {
     const struct picture *p = r->result.picture;
-    if (!p || i >= p->edges_count) return NULL;
+    if (!p || i >= p->edges_count) return nullptr;
     const struct picture_edge *e = &p->edges[i];
     if (from) *from = e->from;
     if (to) *to = e->to;

@@ -45,7 +45,7 @@ void checker_describe(const struct checker *c, struct buffer *out) {
     buffer_printf(out, "%s: %s\nOperations: %s\n", c->name, c->doc, c->functions);
     if (c->also) buffer_printf(out, "Other names: %s\n", c->also);
     const struct model_option *option;
-    for (size_t i = 0; (option = checker_option(c, i)) != NULL; i++) {
+    for (size_t i = 0; (option = checker_option(c, i)) != nullptr; i++) {
         if (i == 0) buffer_printf(out, "\nOptions (--model %s:OPTION=VALUE:...):\n", c->name);
         buffer_printf(out, "  %-14s %s\n  %14s ", option->name, option->doc, "");
         option_print_values(option, out);
@@ -72,8 +72,8 @@ int refuse_check_name(const char *model, struct error *e) {
 static const struct checker *nearest_checker(const struct history *h, const uint16_t *functions, size_t functions_count,
                                              bool consistency) {
     size_t count;
-    const struct checker *all = checkers_all(&count), *nearest = NULL;
-    double scores[CHECKERS_MAX] = {0}, best = 0;
+    const struct checker *all = checkers_all(&count), *nearest = nullptr;
+    double scores[CHECKERS_MAX] = {}, best = 0;
     for (size_t k = 0; k < functions_count; k++) {
         const char *name = history_function_name(h, functions[k]);
         unsigned knowers = 0;
@@ -102,7 +102,7 @@ int refuse_history(const struct history *h, bool consistency, struct error *e) {
         seen[h->f[op]] = true;
     }
     const struct checker *c = nearest_checker(h, functions, count, consistency);
-    struct buffer text = {0};
+    struct buffer text = {};
     bool strange = false; /* an operation has no usual meaning, so those that have one are not the problem */
     for (size_t k = 0; c && k < count; k++)
         strange |= !knows_by_usual_name(h, seen, c, history_function_name(h, functions[k]));
@@ -112,7 +112,7 @@ int refuse_history(const struct history *h, bool consistency, struct error *e) {
         buffer_printf(&text, "%s%.30s", lacking ? ", " : "", lacking < NAMES_SHOWN_MAX ? name : "...");
         lacking++;
     }
-    struct example_op op, before = {0};
+    struct example_op op, before = {};
     for (size_t i = 0; c && !lacking && example_op(c, i, &op); i++, before = op)
         if (strcmp(op.f, before.f) != 0)
             buffer_printf(&text, "%s%s %s -> %s", i ? ", " : "", op.f, op.argument, op.result);

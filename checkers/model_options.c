@@ -12,7 +12,7 @@ const struct model_option *checker_option(const struct checker *c, size_t i) {
         if (i-- == 0) return c->options[k];
     if (c->takes_initial && i-- == 0) return &initial_option;
     if (c->takes_consistency && i-- == 0) return &consistency_option;
-    return c->measures_time && i == 0 ? &time_unit_option : NULL;
+    return c->measures_time && i == 0 ? &time_unit_option : nullptr;
 }
 
 /* Returns the size of a value. It ends at a colon, unless that is inside a string or an object of JSON. */
@@ -30,15 +30,15 @@ static size_t value_size(const char *text) {
 /* Returns the text after the first ":name=" in the settings, or NULL. */
 static const char *find_setting(const struct check_options *o, const char *name) {
     size_t size = strlen(name);
-    for (const char *at = o ? o->settings : NULL; at && *at; at += 1 + value_size(at + 1))
+    for (const char *at = o ? o->settings : nullptr; at && *at; at += 1 + value_size(at + 1))
         if (strncmp(at + 1, name, size) == 0 && at[size + 1] == '=') return at + size + 2;
-    return NULL;
+    return nullptr;
 }
 
 static bool parse_value(const struct model_option *option, const char *text, uint32_t *value) {
     size_t size = value_size(text);
     if (!option->words) {
-        unsigned long long number = strtoull(text, NULL, 10);
+        unsigned long long number = strtoull(text, nullptr, 10);
         *value = (uint32_t)number;
         return size && strspn(text, "0123456789") == size && number >= option->min && number <= option->max;
     }
@@ -47,7 +47,7 @@ static bool parse_value(const struct model_option *option, const char *text, uin
 }
 
 bool option_given(const struct check_options *o, const struct model_option *option) {
-    return find_setting(o, option->name) != NULL;
+    return find_setting(o, option->name) != nullptr;
 }
 
 uint32_t option_value(const struct check_options *o, const struct model_option *option) {
@@ -68,7 +68,7 @@ void option_print_values(const struct model_option *option, struct buffer *out) 
 }
 
 static int refuse_option(const struct checker *c, struct bytes name, struct error *e) {
-    struct buffer names = {0};
+    struct buffer names = {};
     for (size_t i = 0; checker_option(c, i); i++)
         buffer_printf(&names, "%s%s", i ? ", " : "its options are ", checker_option(c, i)->name);
     error_set(e, "%s has no option \"%.*s\"; %s", c->name, name.size < 100 ? (int)name.size : 100,
@@ -81,7 +81,7 @@ static bool take_setting(const struct model_option *option, const char *text, st
                          struct check_options *o) {
     struct bytes value = bytes_of(text, value_size(text));
     if (option == &initial_option) return history_value_parse(h, value, &o->initial, &(struct error){""}) == 0;
-    if (option != &consistency_option) return parse_value(option, text, &(uint32_t){0});
+    if (option != &consistency_option) return parse_value(option, text, &(uint32_t){});
     o->consistency = history_text(h, history_intern_bytes(h, value));
     return consistency_known(o->consistency);
 }
@@ -100,7 +100,7 @@ int model_options_parse(const struct checker *c, const char *model, struct histo
         if (set || (*text && text != find_setting(o, option->name)))
             return error_set(e, "%s: the option %s is given twice", c->name, option->name);
         if (take_setting(option, text, h, o)) continue;
-        struct buffer values = {0};
+        struct buffer values = {};
         option_print_values(option, &values);
         error_set(e, "%s: %s cannot be \"%.*s\"; it takes %s", c->name, option->name,
                   value_size(text) < 100 ? (int)value_size(text) : 100, text, buffer_text(&values));
@@ -112,18 +112,18 @@ int model_options_parse(const struct checker *c, const char *model, struct histo
 
 void result_name_options(const struct checker *c, const struct history *h, const struct check_options *o,
                          struct check_result *out) {
-    struct buffer named = {0};
+    struct buffer named = {};
     const struct model_option *option;
-    for (size_t i = 0; (option = checker_option(c, i)) != NULL; i++) {
+    for (size_t i = 0; (option = checker_option(c, i)) != nullptr; i++) {
         const char *text = find_setting(o, option->name);
         if (!text && option->always_named) text = option->fallback;
-        if (option == &initial_option) text = o && o->initial.kind != VALUE_NIL ? "" : NULL;
+        if (option == &initial_option) text = o && o->initial.kind != VALUE_NIL ? "" : nullptr;
         if (!text || option == &consistency_option) continue; /* the check names the consistency model */
         buffer_printf(&named, "%s%s=%.*s", named.size ? ", " : "", option->name, (int)value_size(text), text);
         if (o && option == &initial_option) print_value(h, o->initial, &named);
     }
     if (named.size) {
-        const char *caveats = out->caveats ? strstr(out->detail, out->caveats) : NULL; /* they stay at the end */
+        const char *caveats = out->caveats ? strstr(out->detail, out->caveats) : nullptr; /* they stay at the end */
         size_t size = caveats && caveats - out->detail >= 2 ? (size_t)(caveats - out->detail) - 2 : strlen(out->detail);
         result_set(out, out->verdict, "%.*s (with %s)", (int)size, out->detail, buffer_text(&named));
     }

@@ -77,7 +77,7 @@ static bool is_list(const struct history *h) {
 /* Is there a key with adds, but no append, of which a list was read? */
 static bool has_key_with_set(const struct history *h) {
     enum { ADDED = 1, APPENDED = 2, LIST_READ = 4 };
-    struct map64 seen = {0}; /* by key */
+    struct map64 seen = {}; /* by key */
     bool found = false, fresh;
     for (uint32_t op = 0; op < h->count; op++) {
         bool read = h->f[op] == OP_READ && h->status[op] == OP_OK && h->result[op].kind == VALUE_LIST;
@@ -149,7 +149,7 @@ static bool is_priority_queue(const struct history *h) {
 static void by_transactions(const char *name, const struct history *h, const struct check_options *o,
                             struct check_result *out) {
     bool lists = strcmp(name, "list-append") == 0;
-    check_transactions(h, lists ? TRANSACTIONS_LIST_APPEND : TRANSACTIONS_RW_REGISTER, o ? o->consistency : NULL, o,
+    check_transactions(h, lists ? TRANSACTIONS_LIST_APPEND : TRANSACTIONS_RW_REGISTER, o ? o->consistency : nullptr, o,
                        out);
 }
 
@@ -488,7 +488,7 @@ const struct checker *checker_find(const char *model) {
     for (size_t i = 0; i < CHECKERS_COUNT; i++)
         if (strcmp(checkers[i].name, name) == 0 || (checkers[i].also && is_word_of(checkers[i].also, name)))
             return &checkers[i];
-    return NULL;
+    return nullptr;
 }
 
 static bool checker_knows_operations(const struct checker *c, const struct history *h) {
@@ -508,7 +508,7 @@ const struct model *model_for(const struct history *h) {
         const struct model *m = model_find(checkers[i].name);
         if (m && checker_understands(&checkers[i], h)) return m;
     }
-    return NULL;
+    return nullptr;
 }
 
 const struct checker *checker_guess(const struct history *h, bool consistency) {
@@ -516,7 +516,7 @@ const struct checker *checker_guess(const struct history *h, bool consistency) {
         const struct checker *c = &checkers[i];
         if (!c->by_name_only && (c->takes_consistency || !consistency) && checker_understands(c, h)) return c;
     }
-    return NULL;
+    return nullptr;
 }
 
 bool result_refuse_json(const struct history *h, const char *name, struct check_result *out) {

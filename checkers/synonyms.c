@@ -42,7 +42,7 @@ static const struct {
     {"dequeue", "take receive consume next-message"},
     {"drain", "fetch"},
     {"keepalive", "renew refresh"},
-    {NULL, "crash"}, /* a client of Jepsen restarts: ignored unless the check knows it */
+    {nullptr, "crash"}, /* a client of Jepsen restarts: ignored unless the check knows it */
 };
 
 /* Whether the name is one of the words. Case, hyphens and underscores do not count: tryLock is try-lock. */
@@ -96,7 +96,7 @@ static void set_amounts(struct history *h, const struct renaming *rule) {
     for (uint32_t op = 0; op < h->count; op++) {
         struct value *amount = &h->argument[op];
         if (h->f[op] != f) continue;
-        struct op_origin *origin = h->origin ? &h->origin->ops[op] : &(struct op_origin){0};
+        struct op_origin *origin = h->origin ? &h->origin->ops[op] : &(struct op_origin){};
         if (!origin->has_result && history_value_equal(h, *amount, h->result[op])) h->result[op] = VALUE_OF_NIL;
         if (amount->kind == VALUE_LIST && amount->size == 2) amount = &h->pool[amount->first + 1]; /* [key amount] */
         int64_t n = 1;
@@ -112,7 +112,7 @@ int adopt_synonyms(struct history *h, const struct checker *c, struct error *e) 
     struct renaming rules[OP_CUSTOM + 256];
     bool seen[OP_CUSTOM + 256] = {false};
     size_t checks_count = 1;
-    const struct checker *checks = c ? c : checkers_all(&checks_count), *first = NULL;
+    const struct checker *checks = c ? c : checkers_all(&checks_count), *first = nullptr;
     for (uint32_t op = 0; op < h->count; op++) seen[h->f[op]] = true;
     for (size_t i = 0; i < checks_count; i++) {
         int count = find_rules(h, seen, &checks[i], rules);
@@ -133,8 +133,8 @@ static bool has_text(const struct history *h, struct value v) {
 /* The value that may be a number as text, or NULL. In a store with increments, a write may set a counter. */
 static struct value *number_of(struct history *h, uint32_t op, bool adds) {
     bool is_argument = h->f[op] == OP_ADD || (adds && h->f[op] == OP_WRITE);
-    struct value *v = is_argument ? &h->argument[op] : h->f[op] == OP_READ ? &h->result[op] : NULL;
-    return v && v->kind != VALUE_NIL ? v : NULL;
+    struct value *v = is_argument ? &h->argument[op] : h->f[op] == OP_READ ? &h->result[op] : nullptr;
+    return v && v->kind != VALUE_NIL ? v : nullptr;
 }
 
 void adopt_numbers_as_text(struct history *h) {

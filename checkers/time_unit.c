@@ -44,7 +44,7 @@ static uint64_t scale(const struct history *h, uint64_t time, const struct unit 
 
 static void check_scaled(const struct checker *c, const struct history *h, const struct unit *unit,
                          const struct check_options *o, struct check_result *out) {
-    struct memory m = {0};
+    struct memory m = {};
     struct history scaled = *h;
     bool fits = true;
     scaled.intended_ns = scaled.invoke_ns = memory_take(&m, h->count, sizeof(uint64_t));

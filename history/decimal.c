@@ -89,9 +89,9 @@ struct bytes decimal_print(const struct decimal *d, char text[static DECIMAL_TEX
 }
 
 bool decimal_date(struct bytes text, uint64_t *out_ns) {
-    char copy[48] = {0};
-    struct tm date = {0};
-    struct decimal fraction = {0};
+    char copy[48] = {};
+    struct tm date = {};
+    struct decimal fraction = {};
     if (text.size >= sizeof copy) return false;
     memcpy(copy, text.data, text.size);
     const char *at = strptime(copy, "%Y-%m-%d", &date);

@@ -8,7 +8,7 @@
 #define START_NS_MAX (5 * NS_PER_S) /* misses that go on for longer belong to the fault, and not to its start */
 
 static const char *phrase_of(const struct suspect *s, struct fault_names names) {
-    if (!names.phrase || s->is_surge || s->fault >= names.history->faults_count) return NULL;
+    if (!names.phrase || s->is_surge || s->fault >= names.history->faults_count) return nullptr;
     return names.phrase(names.history, &names.history->faults[s->fault], names.nodes);
 }
 
@@ -34,7 +34,7 @@ static void print_suspect(const struct suspect *s, struct fault_names names, str
 void diagnosis_print_onset(const struct diagnosis *d, struct fault_names names, struct buffer *out) {
     const struct suspect *s = &d->nearest;
     uint64_t began_ns = diagnosis_began_ns(d);
-    names.phrase = NULL; /* "0.5 s into" needs a period, and "the kill" is a moment */
+    names.phrase = nullptr; /* "0.5 s into" needs a period, and "the kill" is a moment */
     switch (d->onset) {
     case ONSET_AT_START: buffer_printf(out, "with "); break;
     case ONSET_DURING: buffer_printf(out, "%.3f s into ", ns_to_seconds(began_ns - s->from_ns)); break;

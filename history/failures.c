@@ -22,14 +22,14 @@ static char *reason_text(const struct history *h, const struct reason *r) {
     struct bytes text = history_text_bytes(h, r->error);
     if (r->status == OP_PENDING) return xstrdup("still open when the run ended");
     if (r->error == NO_STRING || text.size == 0) return xstrdup("no reason given");
-    struct buffer line = {0};
+    struct buffer line = {};
     text_excerpt(text, REASON_BYTES_MAX, &line);
     return buffer_text(&line);
 }
 
 void failures_find(const struct history *h, uint16_t f, struct failures *out) {
-    struct map64 index = {0};
-    struct reason *all = NULL;
+    struct map64 index = {};
+    struct reason *all = nullptr;
     size_t count = 0, capacity = 0;
     for (uint32_t op = 0; op < h->count; op++) {
         if (h->status[op] == OP_OK || h->extra[op] || (f != FUNCTION_NONE && h->f[op] != f)) continue;

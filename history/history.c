@@ -68,7 +68,7 @@ void history_reserve(struct history *h, uint32_t ops) {
 static void ops_grow(struct history *h) {
     uint32_t capacity = grown(h->capacity, history_reserve_bytes(1));
     uint8_t *block = xrealloc(h->columns, history_reserve_bytes(capacity));
-    size_t starts[COLUMNS + 1] = {0}, n = 0; /* of each column, in a block for one operation */
+    size_t starts[COLUMNS + 1] = {}, n = 0; /* of each column, in a block for one operation */
 #define PLACE(column)                                                                                                  \
     (h->column = (void *)(block + starts[n] * capacity), starts[n + 1] = starts[n] + sizeof *h->column, n++)
     EACH_COLUMN(PLACE);
@@ -91,7 +91,7 @@ void history_reserve_values(struct history *h, uint32_t values) {
 }
 
 uint64_t history_reserve_bytes(uint32_t ops) {
-    const struct history *h = NULL; /* only asked for the sizes of its elements */
+    const struct history *h = nullptr; /* only asked for the sizes of its elements */
     uint64_t each = 0;
 #define ADD_SIZE(column) (each += sizeof *h->column)
     EACH_COLUMN(ADD_SIZE);
@@ -143,8 +143,8 @@ void history_forget_origin(struct history *h) {
     if (h->origin) free(h->origin->ops);
     free(h->origin);
     free(h->aliases);
-    h->origin = NULL;
-    h->aliases = NULL;
+    h->origin = nullptr;
+    h->aliases = nullptr;
     h->aliases_count = 0;
 }
 
@@ -164,9 +164,9 @@ void history_free(struct history *h) {
 
 void history_clear(struct history *h) {
     free(h->caveats);
-    h->caveats = NULL;
+    h->caveats = nullptr;
     free(h->overridden);
-    h->overridden = NULL;
+    h->overridden = nullptr;
     history_forget_origin(h);
     h->count = h->pool_count = h->custom_count = h->faults_count = h->samples_count = h->moments_count = 0;
     h->pool_shared = h->tries_count = h->parts_count = h->unsent_count = h->loops = 0;
@@ -185,7 +185,7 @@ void history_clear(struct history *h) {
 
 static struct client_label alias_name(const struct history *h, const struct client_alias *alias) {
     struct client_label name;
-    struct buffer text = {0};
+    struct buffer text = {};
     if (alias->name.kind == VALUE_NIL) buffer_printf(&text, "of line %u", alias->line);
     if (alias->name.kind == VALUE_INT) buffer_printf(&text, "%lld", (long long)alias->name.integer);
     if (alias->name.kind == VALUE_STRING)
@@ -444,13 +444,14 @@ uint16_t history_function(struct history *h, const char *name) {
 const char *history_argument_wrong(uint16_t f, struct value argument) {
     switch (f < OP_CUSTOM ? (enum argument_kind)known_operations[f].argument : ARGUMENT_NONE) {
     case ARGUMENT_NONE: break;
-    case ARGUMENT_VALUE: return argument.kind == VALUE_NIL ? "needs a value" : NULL;
+    case ARGUMENT_VALUE: return argument.kind == VALUE_NIL ? "needs a value" : nullptr;
     case ARGUMENT_PAIR:
-        return argument.kind != VALUE_LIST || argument.size != 2 ? "needs a pair { expected, new } as its value" : NULL;
-    case ARGUMENT_INTEGER: return argument.kind != VALUE_INT ? "needs a whole number as its value" : NULL;
-    case ARGUMENT_OPERATIONS: return argument.kind != VALUE_LIST ? "needs a list of operations as its value" : NULL;
+        return argument.kind != VALUE_LIST || argument.size != 2 ? "needs a pair { expected, new } as its value"
+                                                                 : nullptr;
+    case ARGUMENT_INTEGER: return argument.kind != VALUE_INT ? "needs a whole number as its value" : nullptr;
+    case ARGUMENT_OPERATIONS: return argument.kind != VALUE_LIST ? "needs a list of operations as its value" : nullptr;
     }
-    return NULL;
+    return nullptr;
 }
 
 uint32_t history_invoke(struct history *h, uint64_t now_ns, uint64_t intended_ns, uint32_t process, uint8_t node,
@@ -536,7 +537,7 @@ void history_sample(struct history *h, struct sample s) {
 }
 
 void history_add_applied(struct history *h, uint64_t time_ns, const uint64_t *applied, uint32_t nodes) {
-    struct buffer text = {0};
+    struct buffer text = {};
     for (uint32_t i = 0; i < nodes; i++) {
         if (applied[i] == APPLIED_UNKNOWN)
             buffer_printf(&text, "%snull", i ? "," : "[");
@@ -553,8 +554,9 @@ uint32_t history_sample_applied(const struct history *h, const struct sample *s,
     const char *separator = strchr(history_text(h, s->text), '[');
     uint32_t nodes = 0;
     for (uint32_t i = 0; i < capacity; i++) {
-        applied[i] = separator && isdigit((uint8_t)separator[1]) ? strtoull(separator + 1, NULL, 10) : APPLIED_UNKNOWN;
-        nodes += separator != NULL;
+        applied[i] =
+            separator && isdigit((uint8_t)separator[1]) ? strtoull(separator + 1, nullptr, 10) : APPLIED_UNKNOWN;
+        nodes += separator != nullptr;
         if (separator) separator = strchr(separator + 1, ',');
     }
     return nodes;

@@ -82,7 +82,7 @@ bool json_pop_list(struct json *j, struct value_builder *b, size_t base, bool so
     if (count >= UINT32_MAX - b->h->pool_count)
         return json_fail(j, "more than 4294967294 list elements in one history");
     if (sorted && count) qsort_r(b->stack + base, count, sizeof *b->stack, order_values, b->h);
-    *out = history_list(b->h, count ? b->stack + base : NULL, (uint32_t)count);
+    *out = history_list(b->h, count ? b->stack + base : nullptr, (uint32_t)count);
     b->stack_count = base;
     return true;
 }
@@ -144,7 +144,7 @@ static bool sort_by_name(struct history *h, struct value *pairs, uint32_t count)
 }
 
 struct value json_object_of_pairs(struct history *h, struct value pairs, uint32_t pool_count) {
-    struct buffer text = {0};
+    struct buffer text = {};
     char digits[NAME_DIGITS_BYTES];
     if (pairs.size == 0 || sort_by_name(h, h->pool + pairs.first, pairs.size)) {
         buffer_append(&text, "{", 1);
@@ -173,7 +173,7 @@ static bool contains_json(const struct history *h, struct value v) {
 
 struct value json_joined(struct history *h, struct value v) {
     if (v.kind != VALUE_LIST || !contains_json(h, v)) return v;
-    struct buffer text = {0};
+    struct buffer text = {};
     history_value_print(h, v, &text);
     v = history_json(h, bytes_of(text.data, text.size));
     buffer_free(&text);
@@ -238,7 +238,7 @@ static bool is_changed(struct json_token t) {
 
 bool json_exact_value(struct json *j, struct value_builder *b, struct value *out) {
     struct bytes raw;
-    struct buffer compact = {0};
+    struct buffer compact = {};
     bool needs_text = false;
     if (!json_skip(j, &raw)) return false;
     struct json_token t;
@@ -277,7 +277,7 @@ void history_value_print(const struct history *h, struct value v, struct buffer 
 }
 
 int history_value_parse(struct history *h, struct bytes json, struct value *out, struct error *e) {
-    struct json j = {0};
+    struct json j = {};
     struct value_builder b = {.h = h};
     json_start(&j, json);
     bool read = json_value(&j, &b, out) && json_done(&j);

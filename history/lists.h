@@ -17,7 +17,7 @@ static inline uint32_t list_size(struct value v) { /* 0 if it is no list */
 
 /* Returns the elements of a list. A history without elements has no pool, and C forbids adding even 0 to NULL. */
 static inline const struct value *list_items(const struct history *h, struct value v) {
-    return list_size(v) ? &h->pool[v.first] : NULL;
+    return list_size(v) ? &h->pool[v.first] : nullptr;
 }
 
 /* Returns NIL if the value is no list, or too short. */

@@ -65,12 +65,12 @@ static void order_last_line(struct logs *logs) {
 }
 
 void logs_load(struct logs *logs, const char *folder, const struct history *h) {
-    char *path = folder ? xformat("%s/" LOGS_FILE, folder) : NULL, *text = NULL;
-    FILE *in = path ? fopen(path, "re") : NULL;
+    char *path = folder ? xformat("%s/" LOGS_FILE, folder) : nullptr, *text = nullptr;
+    FILE *in = path ? fopen(path, "re") : nullptr;
     size_t capacity = 0, loaded_bytes = 0;
     uint32_t sample = 0;
     struct log_line line;
-    logs->has_file = in != NULL;
+    logs->has_file = in != nullptr;
     for (ssize_t size; in && (size = getline(&text, &capacity, in)) > 0;) {
         loaded_bytes += (size_t)size + sizeof line;
         if (loaded_bytes > LOADED_BYTES_MAX || !parse_line(text, &line)) {
@@ -90,7 +90,7 @@ void logs_load(struct logs *logs, const char *folder, const struct history *h) {
 void logs_free(struct logs *logs) {
     free(logs->lines);
     arena_free(&logs->arena);
-    *logs = (struct logs){0};
+    *logs = (struct logs){};
 }
 
 static bool is_in_word(char c) {
@@ -116,7 +116,7 @@ static struct bytes next_constant_word(const char **at) {
         *at += size ? size : 1;
         if (size && !is_variable(word, size)) return bytes_of(word, size);
     }
-    return (struct bytes){0};
+    return (struct bytes){};
 }
 
 void log_kind(const char *text, struct buffer *out) {

@@ -32,7 +32,7 @@ static uint16_t mask_of_list(const json_t *list) {
 
 bool history_sample_members(const struct history *h, const struct sample *s, struct members *out) {
     if (s->kind != SAMPLE_MEMBERS) return false;
-    json_t *o = json_loads(history_text(h, s->text), 0, NULL);
+    json_t *o = json_loads(history_text(h, s->text), 0, nullptr);
     struct members m = {.voters = mask_of_list(json_object_get(o, "voters")),
                         .outgoing = mask_of_list(json_object_get(o, "outgoing")),
                         .learners = mask_of_list(json_object_get(o, "learners"))};
@@ -48,7 +48,7 @@ static json_int_t fault_of(const json_t *change) {
 json_t *history_changes(const struct history *h) {
     json_t *all = json_array();
     for (const struct sample *s = h->samples; h->samples && s < h->samples + h->samples_count; s++) {
-        json_t *change = s->kind == SAMPLE_CHANGE ? json_loads(history_text(h, s->text), 0, NULL) : NULL;
+        json_t *change = s->kind == SAMPLE_CHANGE ? json_loads(history_text(h, s->text), 0, nullptr) : nullptr;
         if (!json_is_string(json_object_get(change, "what")) || !json_is_string(json_object_get(change, "outcome")) ||
             !json_is_string(json_object_get(change, "reason"))) {
             json_decref(change);

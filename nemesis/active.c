@@ -9,8 +9,8 @@ void faults_reset(struct faults *all, const struct fault_ops *ops, void *world) 
     all->ops = ops;
     all->world = world;
     all->begun = all->dead = 0;
-    all->vacant = NULL;
-    all->twins = NULL;
+    all->vacant = nullptr;
+    all->twins = nullptr;
     all->aims = false;
 }
 
@@ -65,7 +65,7 @@ bool faults_fail_start(struct faults *all, uint8_t node, const char *program) {
 }
 
 static struct fault_evidence sum_node_evidence(const struct faults *all, const struct fault_spec *spec, bool at_end) {
-    struct fault_evidence sum = {0};
+    struct fault_evidence sum = {};
     EACH_PLACE(i, spec->kind == FAULT_LINK ? 0 : spec->nodes) {
         struct fault_evidence one =
             all->ops->count(all->world, (uint8_t)i, spec, at_end && !(vacant_places(all) >> i & 1));
@@ -165,13 +165,13 @@ static void stop_twin(struct faults *all, uint8_t node, uint8_t slot) {
 /* A twin runs while its node has a twin fault, and the latest of these gives its routes. */
 static int update_twins(struct faults *all, uint32_t nodes, struct error *e) {
     EACH_PLACE(node, nodes) {
-        const struct active_fault *latest = NULL;
+        const struct active_fault *latest = nullptr;
         for (const struct active_fault *f = all->list; f < all->list + all->slots; f++)
             if (applies_to_node(f, node) && f->spec.kind == FAULT_TWIN && (!latest || f->id > latest->id)) latest = f;
 
         uint8_t slot = twins_assign(all->twins, (uint8_t)node);
         bool runs = !(vacant_places(all) >> slot & 1);
-        all->twins->routes[node] = latest ? latest->spec.twin : (struct twin_condition){0};
+        all->twins->routes[node] = latest ? latest->spec.twin : (struct twin_condition){};
         if (!latest && runs) stop_twin(all, (uint8_t)node, slot);
         if (latest && !runs && all->ops->start_twin(all->world, slot, latest->spec.twin.empty, e)) return -1;
     }
@@ -233,7 +233,7 @@ void faults_vacate(struct faults *all, uint8_t node) {
 struct fault_evidence faults_end(struct faults *all, uint32_t id) {
     struct active_fault *f = all->list;
     while (f < all->list + all->slots && f->id != id) f++;
-    if (id == 0 || f == all->list + all->slots) return (struct fault_evidence){0};
+    if (id == 0 || f == all->list + all->slots) return (struct fault_evidence){};
     all->changing = id;
     gather_counts(all, f);
     EACH_PLACE(i, f->spec.kill.grace_ns ? f->reached : 0)
@@ -244,8 +244,8 @@ struct fault_evidence faults_end(struct faults *all, uint32_t id) {
     }
     f->id = 0;
     while (all->slots && all->list[all->slots - 1].id == 0) all->slots--;
-    if (f->spec.kind == FAULT_LINK) all->ops->link(all->world, f, false, NULL);
-    if (f->spec.kind == FAULT_TWIN) update_twins(all, f->spec.nodes, NULL);
+    if (f->spec.kind == FAULT_LINK) all->ops->link(all->world, f, false, nullptr);
+    if (f->spec.kind == FAULT_TWIN) update_twins(all, f->spec.nodes, nullptr);
     bool killed = kind_has(f->spec.kind, KIND_KILLS);
     for (uint8_t i = 0; i < all->nodes && f->spec.kind != FAULT_LINK; i++) {
         if (!(f->spec.nodes >> i & 1)) continue;
@@ -273,7 +273,7 @@ uint32_t faults_on_link(const struct faults *all, uint8_t from, uint8_t to, stru
 void faults_print_link(const struct faults *all, uint8_t from, uint8_t to, struct buffer *out) {
     for (const struct active_fault *f = all->list; f < all->list + all->slots; f++) {
         if (!fault_is_on_link(f, from, to)) continue;
-        struct buffer text = {0};
+        struct buffer text = {};
         fault_parameters_print(&f->spec, &text);
         if (text.size) buffer_printf(out, " [fault: %.*s]", (int)text.size, (const char *)text.data);
         buffer_free(&text);

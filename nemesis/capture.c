@@ -56,9 +56,9 @@ pcap_dumper_t *capture_file_open(const char *folder, uint32_t nodes, uint32_t en
                  : endpoint == nodes ? xformat("%s/clients.pcap", folder)
                                      : xformat("%s/clients-%u.pcap", folder, endpoint - nodes + 1);
     pcap_t *handle = pcap_open_dead_with_tstamp_precision(DLT_EN10MB, (int)snap_bytes, PCAP_TSTAMP_PRECISION_NANO);
-    FILE *file = handle ? fopen(path, "we") : NULL;
+    FILE *file = handle ? fopen(path, "we") : nullptr;
     if (file && buffer) setvbuf(file, buffer, _IOFBF, CAPTURE_BUFFER_BYTES);
-    pcap_dumper_t *dumper = file ? pcap_dump_fopen(handle, file) : NULL;
+    pcap_dumper_t *dumper = file ? pcap_dump_fopen(handle, file) : nullptr;
     if (!dumper) error_set(e, "%s: %s; captures need a writable directory", path, strerror(errno));
     if (handle) pcap_close(handle);
     free(path);
@@ -68,7 +68,7 @@ pcap_dumper_t *capture_file_open(const char *folder, uint32_t nodes, uint32_t en
 void capture_file_write(pcap_dumper_t *file, uint32_t snap_bytes, uint64_t wall_ns, struct bytes frame) {
     uint32_t size = (uint32_t)frame.size;
     struct timeval time = {(time_t)(wall_ns / NS_PER_S), (suseconds_t)(wall_ns % NS_PER_S)};
-    struct buffer copy = {0};
+    struct buffer copy = {};
     frame = secrets_hidden(frame, &copy);
     pcap_dump((u_char *)file, &(struct pcap_pkthdr){time, size < snap_bytes ? size : snap_bytes, size}, frame.data);
     buffer_free(&copy);
@@ -79,9 +79,9 @@ struct capture *capture_new(const char *folder, uint32_t nodes, uint32_t endpoin
     struct capture *c = xcalloc(1, sizeof *c);
     c->snap_bytes = snap_bytes ? snap_bytes : WHOLE_FRAME_BYTES;
     for (uint32_t i = 0; i < endpoints; i++) {
-        if ((c->files[i] = capture_file_open(folder, nodes, i, c->snap_bytes, NULL, e))) continue;
+        if ((c->files[i] = capture_file_open(folder, nodes, i, c->snap_bytes, nullptr, e))) continue;
         capture_free(c);
-        return NULL;
+        return nullptr;
     }
     return c;
 }
@@ -118,7 +118,7 @@ void capture_free(struct capture *c) {
 
 /* Each Ethernet address ends with the last byte of the IP address. */
 static struct buffer start_frame(uint8_t from, uint8_t to, uint16_t type) {
-    struct buffer frame = {0};
+    struct buffer frame = {};
     struct ether_header header = {{2, 0, 0, 0, 0, to}, {2, 0, 0, 0, 0, from}, htons(type)};
     buffer_append(&frame, &header, sizeof header);
     return frame;
@@ -206,8 +206,8 @@ void capture_message(struct capture *c, uint8_t endpoint, uint64_t now_ns, struc
                      struct bytes greeting) {
     if (!*next_sequence(c, endpoint, s)) {
         struct segment opening = is_answer ? reversed(s) : s;
-        continue_stream(c, endpoint, now_ns, opening, TH_SYN, bytes_of(NULL, 0));
-        continue_stream(c, endpoint, now_ns, reversed(opening), TH_SYN | TH_ACK, bytes_of(NULL, 0));
+        continue_stream(c, endpoint, now_ns, opening, TH_SYN, bytes_of(nullptr, 0));
+        continue_stream(c, endpoint, now_ns, reversed(opening), TH_SYN | TH_ACK, bytes_of(nullptr, 0));
         continue_stream(c, endpoint, now_ns, opening, TH_PUSH | TH_ACK, greeting);
     }
     continue_stream(c, endpoint, now_ns, s, TH_PUSH | TH_ACK, s.data);

@@ -135,7 +135,7 @@ static uint32_t inode_new(struct sim_disk_state *s, const char *name) {
     while (at < s->inodes_count && s->inodes[at].used) at++;
     if (at == s->inodes_count) {
         ARRAY_ROOM(s->inodes, s->inodes_count, s->inodes_capacity);
-        s->inodes[s->inodes_count++] = (struct inode){0};
+        s->inodes[s->inodes_count++] = (struct inode){};
     }
     inode_clear(&s->inodes[at]);
     strcpy(s->inodes[at].name, name);
@@ -285,7 +285,7 @@ static int handle_new(struct sim_disk_state *s, uint32_t inode, uint32_t *file) 
 static struct inode *handle_inode(const struct sim_disk_state *s, uint32_t file) {
     size_t at = file & ((1U << HANDLE_INDEX_BITS) - 1);
     uint32_t generation = s->generation << HANDLE_INDEX_BITS >> HANDLE_INDEX_BITS;
-    if (file >> HANDLE_INDEX_BITS != generation || at >= s->handles_count || !s->handles[at]) return NULL;
+    if (file >> HANDLE_INDEX_BITS != generation || at >= s->handles_count || !s->handles[at]) return nullptr;
     return &s->inodes[s->handles[at] - 1];
 }
 
@@ -502,7 +502,7 @@ void sim_disk_process_crash(struct sim_disk *d) {
 }
 
 static void keep_or_drop_changes(struct sim_disk *d, struct inode *inode, struct disk_crash chances) {
-    struct map64 newest = {0};
+    struct map64 newest = {};
     make_copies(inode);
     for (size_t i = 0; i < inode->changes_count; i++) {
         struct change *c = &inode->changes[i];
@@ -579,7 +579,7 @@ bool sim_disk_copy_image(struct sim_disk *d, const struct sim_disk *from) {
 }
 
 bool sim_disk_damage(struct sim_disk *d, struct disk_crash how, const char *pattern) {
-    struct inode *chosen = NULL;
+    struct inode *chosen = nullptr;
     size_t offset = 0;
     uint64_t seen = 0;
     for (size_t i = 0; i < d->state->durable.count; i++) {
@@ -658,8 +658,8 @@ void sim_disk_clear(struct sim_disk *d) {
     s->name_changes_count = s->removed_bytes = s->syncs_count = s->handles_count = 0;
     restart_searches(s);
     s->generation = 0; /* each run must get the same handles */
-    d->condition = (struct disk_condition){0};
-    d->counters = (struct disk_counters){0};
+    d->condition = (struct disk_condition){};
+    d->counters = (struct disk_counters){};
 }
 
 void sim_disk_wipe(struct sim_disk *d) {
@@ -680,5 +680,5 @@ void sim_disk_free(struct sim_disk *d) {
     free(s->handles);
     buffer_free(&s->image);
     free(s);
-    d->state = NULL;
+    d->state = nullptr;
 }

@@ -25,7 +25,7 @@ size_t disk_choose_byte(struct bytes file, uint64_t *seen, struct prng *p) {
 
 /* Matches one directory level at a time. After a mismatch, only the latest ** needs to take one more level. */
 static bool levels_match(const char *pattern, const char *path) {
-    const char *after_stars = NULL, *taken_until = NULL;
+    const char *after_stars = nullptr, *taken_until = nullptr;
     while (*path) {
         char wanted[FAULT_FILE_MAX], name[NAME_MAX + 1];
         size_t wanted_size = strcspn(pattern, "/"), name_size = strcspn(path, "/");
@@ -79,7 +79,7 @@ bool disk_draw_sectors(struct disk_write w, enum disk_fate drawn, struct prng *p
     bool lost = false; /* a torn write must lose a sector */
     for (uint64_t at = w.offset, end = at + w.size; drawn != DISK_DROPPED && at < end; at = next_sector(w, at)) {
         if (drawn == DISK_KEPT || (prng_next(p) >> 63 && (lost || next_sector(w, at) < end)))
-            *map64_put(w.newest, at / DISK_SECTOR_BYTES, NULL) = w.number;
+            *map64_put(w.newest, at / DISK_SECTOR_BYTES, nullptr) = w.number;
         else
             lost = true;
     }

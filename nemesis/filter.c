@@ -12,14 +12,14 @@ struct filter *filter_new(const char *expression, struct error *e) {
     pcap_t *handle = pcap_open_dead(DLT_EN10MB, UINT16_MAX);
     if (!handle) {
         error_set(e, "out of memory in libpcap");
-        return NULL;
+        return nullptr;
     }
 
     struct filter *f = xcalloc(1, sizeof *f);
     if (pcap_compile(handle, &f->program, expression, 1, PCAP_NETMASK_UNKNOWN)) {
         error_set(e, "the link filter \"%s\" is not a tcpdump expression: %s", expression, pcap_geterr(handle));
         free(f);
-        f = NULL;
+        f = nullptr;
     }
     pcap_close(handle);
     return f;

@@ -18,12 +18,12 @@ static struct packet_ends ends_of(struct wire_packet p) {
     const struct segment *s = p.segment;
     if (s) return (struct packet_ends){IPPROTO_TCP, s->from_port, s->to_port, is_syn(s->flags)};
 
-    struct iphdr ip = {0};
-    struct tcphdr tcp = {0}; /* UDP has its ports in the same place */
+    struct iphdr ip = {};
+    struct tcphdr tcp = {}; /* UDP has its ports in the same place */
     if (p.ipv4.size >= sizeof ip) memcpy(&ip, p.ipv4.data, sizeof ip);
     size_t at = (size_t)ip.ihl * 4, size = ip.protocol == IPPROTO_TCP ? sizeof tcp : sizeof(struct udphdr);
     bool has_ports = (ip.protocol == IPPROTO_TCP || ip.protocol == IPPROTO_UDP) && !(ntohs(ip.frag_off) & IP_OFFMASK);
-    if (!has_ports || at + size > p.ipv4.size) return (struct packet_ends){0};
+    if (!has_ports || at + size > p.ipv4.size) return (struct packet_ends){};
     memcpy(&tcp, p.ipv4.data + at, size);
     return (struct packet_ends){ip.protocol, ntohs(tcp.th_sport), ntohs(tcp.th_dport), is_syn(tcp.th_flags)};
 }
@@ -40,7 +40,7 @@ void openers_note_arrival(struct openers *o, uint8_t from, uint8_t to, struct wi
     if (reverse_ends_ns && ends.is_syn) *reverse_ends_ns = 0; /* the port has passed from a client to a server */
     uint64_t *ends_ns = reverse_ends_ns && *reverse_ends_ns > now_ns
                             ? reverse_ends_ns
-                            : map64_put(&o->flows, flow_key(ends.protocol, from, ends.from_port, to), NULL);
+                            : map64_put(&o->flows, flow_key(ends.protocol, from, ends.from_port, to), nullptr);
     *ends_ns = ends.is_syn ? UINT64_MAX : now_ns + UDP_FLOW_IDLE_NS;
 }
 

@@ -63,7 +63,7 @@ static uint64_t connection_key(uint8_t peer, uint16_t peer_port, uint8_t identit
 enum client_key { NUMBER = 1, WAS_RESET, FREE_COUNT, FREE_NUMBER };
 
 static uint64_t *client_entry(struct map64 *connections, uint64_t link, enum client_key kind, uint64_t index) {
-    return map64_put(connections, (uint64_t)kind << 56 | link | (uint32_t)index, NULL);
+    return map64_put(connections, (uint64_t)kind << 56 | link | (uint32_t)index, nullptr);
 }
 
 static uint32_t client_number(const struct twins *t, struct map64 *connections, struct twin_segment s) {
@@ -97,7 +97,8 @@ uint8_t twins_route_segment(const struct twins *t, struct map64 *connections, st
         to = known ? (uint8_t)*known : is_among(s.from_port, PPM / 2) ? t->partner[to] : to;
     }
     if (twins_is_faulty(t, s.from))
-        *map64_put(connections, connection_key(to, s.to_port, twins_identity(t, s.from), s.from_port), NULL) = s.from;
+        *map64_put(connections, connection_key(to, s.to_port, twins_identity(t, s.from), s.from_port), nullptr) =
+            s.from;
     return to;
 }
 

@@ -30,7 +30,7 @@ static void increase(json_t *object, const char *key, uint64_t by) {
 /* `id` tells the cells of a block apart. Returns the cell, or NULL if there is no value. */
 static json_t *add_cell(const struct place *at, const char *id, struct compare_row row, double value,
                         struct marks marks) {
-    if (isnan(value)) return NULL;
+    if (isnan(value)) return nullptr;
     char key[2 * BLOCK_TITLE_BYTES + 200];
     snprintf(key, sizeof key, "%s %s %lu: %s", at->kind, at->block, at->is_single ? at->start_ns : 0, id);
     json_t *cell = json_object_get(at->column, key);
@@ -76,7 +76,7 @@ static void add_percentile(const struct place *at, const char *operation, size_t
 
 static void add_counts(const struct place *at, uint64_t requests, double unanswered_percent) {
     add_cell(at, "requests", (struct compare_row){.metric = "requests", .unit = ""}, (double)requests,
-             (struct marks){0});
+             (struct marks){});
     add_metric(at, MEASURE_UNANSWERED, unanswered_percent);
 }
 
@@ -137,11 +137,11 @@ static void add_limit(json_t *column, const struct measured_limit *l) {
                             scale * (l->is_minimum || is_bound ? l->least : l->greatest),
                             (struct marks){.at_least = is_bound, .too_few = l->too_few_clients});
     if (!cell) return;
-    json_object_update_new(cell,
-                           json_pack("{s:o, s:o*, s:o*, s:o*, s:o*}", "check", json_text(l->check), "percentile",
-                                     l->percent > 0 ? json_real(l->percent) : NULL, "region",
-                                     *l->region ? json_text(l->region) : NULL, "period",
-                                     *l->period ? json_text(l->period) : NULL, "limit", json_real(scale * l->limit)));
+    json_object_update_new(cell, json_pack("{s:o, s:o*, s:o*, s:o*, s:o*}", "check", json_text(l->check), "percentile",
+                                           l->percent > 0 ? json_real(l->percent) : nullptr, "region",
+                                           *l->region ? json_text(l->region) : nullptr, "period",
+                                           *l->period ? json_text(l->period) : nullptr, "limit",
+                                           json_real(scale * l->limit)));
     increase(cell, "missed", l->verdict == VERDICT_INVALID);
     increase(cell, "undecided", l->verdict == VERDICT_UNKNOWN);
 }

@@ -66,7 +66,7 @@ static size_t escape_character(struct filter *f, struct bytes *text, char out[ES
 }
 
 void console_escape(struct bytes text, struct buffer *out) {
-    struct filter f = {0};
+    struct filter f = {};
     char escaped[ESCAPED_BYTES_MAX];
     while (text.size) buffer_append(out, escaped, escape_character(&f, &text, escaped));
 }
@@ -120,7 +120,7 @@ static FILE *open_filtered(struct filter *f, int fd, int buffering) {
     f->fd = fd;
     f->stream = fopencookie(f, "w", (cookie_io_functions_t){.write = write_filtered});
     if (!f->stream) out_of_memory(sizeof *f);
-    setvbuf(f->stream, NULL, buffering, BUFSIZ);
+    setvbuf(f->stream, nullptr, buffering, BUFSIZ);
     return f->stream;
 }
 
@@ -139,7 +139,7 @@ bool console_is_terminal(const FILE *stream) {
 }
 
 size_t console_columns(size_t otherwise) {
-    struct winsize window = {0};
+    struct winsize window = {};
     if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &window) != 0 || !window.ws_col) return otherwise;
     return MAX(window.ws_col, COLUMNS_MIN);
 }

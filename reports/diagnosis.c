@@ -4,14 +4,14 @@
 
 static json_t *printed(void (*print)(const struct diagnosis *, struct fault_names, struct buffer *),
                        const struct diagnosis *d, struct fault_names names) {
-    struct buffer text = {0};
+    struct buffer text = {};
     print(d, names, &text);
     return json_text(text_finish(&text));
 }
 
 static const char *phrase_with_nodes(const struct history *h, const struct fault_record *f, uint32_t nodes) {
     struct fault_role r = fault_role_of(h, f, nodes);
-    return r.phrase ? text_printf("%s, %s", r.phrase, r.names) : NULL;
+    return r.phrase ? text_printf("%s, %s", r.phrase, r.names) : nullptr;
 }
 
 bool has_diagnosis(const struct check_result *c) {

@@ -122,7 +122,7 @@ const struct latency *compare_latency(const struct compare_row *row, const struc
     for (uint32_t i = 0; i < m->latencies_count; i++)
         if (strcmp(m->latencies[i].operation, row->operation) == 0 && strcmp(m->latencies[i].region, row->region) == 0)
             return &m->latencies[i];
-    return NULL;
+    return nullptr;
 }
 
 static double value_of_measure(const struct compare_row *row, const struct measured *m) {
@@ -203,7 +203,7 @@ static void add_rows_of_run(struct rows *r, const struct measured *m) {
 }
 
 struct compare_row *compare_rows(const struct comparison *all, size_t all_count, uint32_t *count) {
-    struct rows r = {0};
+    struct rows r = {};
     for (const struct comparison *c = all; c < all + all_count; c++)
         for (const struct compared_target *t = c->targets; t < c->targets + c->targets_count; t++)
             for (uint32_t i = 0; i < t->runs_count; i++)

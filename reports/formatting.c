@@ -61,8 +61,8 @@ uint32_t utf8_take(struct bytes *b) {
 static const char *entity(uint32_t c) {
     static const char marks[] = "&<>\"'";
     static const char *const names[] = {"&amp;", "&lt;", "&gt;", "&quot;", "&#39;"};
-    const char *mark = c && c < 0x80 ? strchr(marks, (int)c) : NULL;
-    return mark ? names[mark - marks] : NULL;
+    const char *mark = c && c < 0x80 ? strchr(marks, (int)c) : nullptr;
+    return mark ? names[mark - marks] : nullptr;
 }
 
 bool character_misleads(uint32_t c) {
@@ -107,7 +107,7 @@ static size_t character_start(struct bytes text, size_t at) {
 }
 
 const char *html_clip(struct bytes text, size_t bytes_max) {
-    struct buffer out = {0};
+    struct buffer out = {};
     if (text.size <= bytes_max) {
         escape(&out, text);
     } else {
@@ -127,7 +127,7 @@ const char *html(const char *text) {
 /* Quoted as in RFC 4180. A spreadsheet computes a cell that begins like a formula, even in quotes, unless an apostrophe
  * comes first. */
 const char *csv_field(const char *text) {
-    struct buffer plain = {0}, out = {0};
+    struct buffer plain = {}, out = {};
     char first = text[strspn(text, " \t\n")];
     if (first && strchr("=+-@", first)) buffer_printf(&plain, "'");
     console_escape(bytes_str(text), &plain);

@@ -50,7 +50,7 @@ static bool wait_until(pid_t pid, uint64_t timeout_ms, int *status) {
             return true;
         }
         if (monotonic_ns() >= deadline_ns) break;
-        nanosleep(&(struct timespec){.tv_nsec = 2 * (long)NS_PER_MS}, NULL);
+        nanosleep(&(struct timespec){.tv_nsec = 2 * (long)NS_PER_MS}, nullptr);
     }
     kill(-pid, SIGKILL);
     while (waitpid(pid, status, 0) < 0 && errno == EINTR) continue;

@@ -41,7 +41,7 @@ void hdr_print_header(struct buffer *out, int64_t start_s) {
 }
 
 void hdr_print_interval(struct buffer *out, const char *tag, struct span when, const uint64_t *sorted, size_t count) {
-    struct buffer counts = {0}, plain = {0}, packed = {0};
+    struct buffer counts = {}, plain = {}, packed = {};
     put_counts(&counts, sorted, count);
     const uint64_t header[] = {COOKIE, counts.size, 0, DIGITS, 1, HIGHEST_NS, ONE_AS_DOUBLE};
     for (size_t i = 0; i < sizeof header / sizeof *header; i++) put_big_endian(&plain, header[i], i < 4 ? 4 : 8);

@@ -34,11 +34,11 @@ struct work { /* on one run */
 static struct measure_input input_of(const struct report_input *in, struct arena *regions) {
     size_t sent = operations_sent(in->history, UINT64_MAX);
     uint64_t main_ns = in->main_ns ? in->main_ns : sent ? in->history->invoke_ns[sent - 1] + 1 : 1;
-    return measure_input_of(in->history, main_ns, in->run ? in->run->options_json : NULL, regions);
+    return measure_input_of(in->history, main_ns, in->run ? in->run->options_json : nullptr, regions);
 }
 
 void run_requests_init(struct run_requests *r, const struct report_input *in) {
-    *r = (struct run_requests){0};
+    *r = (struct run_requests){};
     r->input = input_of(in, &r->regions);
     due_operations_init(&r->due, &r->input);
 }
@@ -162,11 +162,11 @@ static json_t *details_json(struct work *w, json_t *options) {
     struct span start = {0, w->requests.input.warmup_ns};
     uint32_t places = MIN(w->in->nodes + (uint32_t)json_integer_at(options, "spares"), FAULT_ENDPOINTS_MAX);
     json_t *faults = json_array(), *late = json_array();
-    struct leaders_seen seen = {0};
+    struct leaders_seen seen = {};
     for (uint32_t i = 0; i < h->faults_count; i++) {
         int leader = fault_leader_hit(h, &h->faults[i], places, &seen);
         json_t *fault = json_pack("{s:b, s:s*, s:o, s:o}", "has_effect", h->faults[i].affected > 0, "leader",
-                                  leader ? node_name((uint32_t)leader - 1).text : NULL, "name",
+                                  leader ? node_name((uint32_t)leader - 1).text : nullptr, "name",
                                   json_string_nocheck(history_text(h, h->faults[i].name)), "title",
                                   json_string_nocheck(fault_title(h, &h->faults[i], places)));
         json_array_append_new(faults, with_span(fault, fault_span(w, i)));
@@ -247,7 +247,7 @@ static json_t *table_json(const struct report_input *in, struct measured *m) {
 static json_t *run_json(const struct report_input *in, struct buffer *log) {
     const struct run_info *run = in->run;
     const struct history *h = in->history;
-    json_t *options = json_loads(text_or(run->options_json, "{}"), 0, NULL);
+    json_t *options = json_loads(text_or(run->options_json, "{}"), 0, nullptr);
     struct work w = {in, .end_ns = history_end_ns(h), .groups = json_array(), .log = log};
     struct measured m;
     w.requests.input = input_of(in, &w.requests.regions);
@@ -296,7 +296,7 @@ static json_t *run_json(const struct report_input *in, struct buffer *log) {
  *|   and the `table` (see `table-json`). After a regression, also `baseline`
  *| @option version string -- the release of harrow */
 json_t *latency_summary(const struct report_input *in) {
-    return run_json(in, NULL);
+    return run_json(in, nullptr);
 }
 
 struct threshold latency_threshold(const struct report_input *in) {
@@ -324,14 +324,14 @@ int report_latency(const struct report_input *runs, json_t *report, struct error
     json_object_set_new(report, "folder", json_string_nocheck(folder));
     int failed = 0;
     for (size_t i = 0; i < json_array_size(all) && !failed; i++) {
-        struct tm started = {0};
-        struct buffer log = {0};
+        struct tm started = {};
+        struct buffer log = {};
         hdr_print_header(&log, strptime(runs[i].run->started_at, "%FT%TZ", &started) ? timegm(&started) : 0);
         json_object_update_new(json_array_get(all, i), run_json(&runs[i], &log));
         failed = file_replace(text_printf("%s/run%zu.hlog", folder, i + 1), &log, e);
         buffer_free(&log);
     }
-    failed = failed || render_file("latency.csv", report, text_printf("%s/latency.csv", folder), NULL, e) ||
+    failed = failed || render_file("latency.csv", report, text_printf("%s/latency.csv", folder), nullptr, e) ||
              render_file("latency.write", report, text_printf("%s/latency.html", folder), warning, e);
     texts_free();
     return failed;

@@ -17,9 +17,9 @@ struct late_share {
 
 static struct late_share late_share_of(const struct history *h, uint64_t main_ns) {
     struct late_share share = {.all = (main_ns + LATE_WINDOW_NS - 1) / LATE_WINDOW_NS};
-    struct map64 seen = {0}; /* a window can be recorded several times */
+    struct map64 seen = {}; /* a window can be recorded several times */
     for (const struct sample *s = h->samples; s && s < h->samples + h->samples_count; s++)
-        if (s->kind == SAMPLE_LATE && s->time_ns < main_ns) map64_put(&seen, s->time_ns / LATE_WINDOW_NS, &(bool){0});
+        if (s->kind == SAMPLE_LATE && s->time_ns < main_ns) map64_put(&seen, s->time_ns / LATE_WINDOW_NS, &(bool){});
     for (const struct sample *s = h->samples; s && s < h->samples + h->samples_count; s++)
         share.is_simulated |= s->kind == SAMPLE_FINDING;
     share.late = seen.count;
@@ -77,7 +77,7 @@ const char *latency_worthless(const struct history *h, uint64_t main_ns) {
         return text_printf("the clients were overloaded, and sent %zu of %zu operations more than 0.1 s late; use "
                            "more clients unless the system is saturated, or a lower rate",
                            sent_late, sent);
-    return NULL;
+    return nullptr;
 }
 
 /* More clients cannot help a system that has stopped serving for good. */
@@ -94,7 +94,7 @@ json_t *latency_notes(struct run_requests *r, const struct measured *m) {
     struct latencies start = latencies_of(&r->due, ALL_REQUESTS, (struct span){0, r->input.warmup_ns}, PHASE_START);
     uint64_t in_start = start.count - start.unsent;
     struct latencies rest = latencies_after_start(r, ALL_REQUESTS);
-    const char *late = share.late && !latency_worthless(h, m->main_ns) ? late_text(share) : NULL;
+    const char *late = share.late && !latency_worthless(h, m->main_ns) ? late_text(share) : nullptr;
     json_t *facts =
         json_pack("{s:I, s:I, s:I, s:I, s:b, s:I, s:s*}", "start_ns", (json_int_t)r->input.warmup_ns, "in_start",
                   (json_int_t)in_start, "unanswered", (json_int_t)rest.failed, "unsent", (json_int_t)rest.unsent,

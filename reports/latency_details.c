@@ -19,7 +19,7 @@ static json_t *parts_json(const struct history *h, uint32_t op) {
             json_object_set_new(parts, history_part_names[i], json_real((double)p->ns[i] / 1e6));
         return parts;
     }
-    return NULL;
+    return nullptr;
 }
 
 static json_t *operation_json(const struct run_requests *all, const struct due_operation *r) {
@@ -32,15 +32,15 @@ static json_t *operation_json(const struct run_requests *all, const struct due_o
                                                    "outcome", history_try_names[t->outcome], "ms",
                                                    (double)(t->end_ns - t->start_ns) / 1e6));
 
-    struct buffer text = {0};
+    struct buffer text = {};
     op_print_briefly(h, r->op, &text);
-    json_t *region = all->input.region_of_client ? json_text(all->input.region_names[r->region]) : NULL;
+    json_t *region = all->input.region_of_client ? json_text(all->input.region_names[r->region]) : nullptr;
     json_t *ended =
-        h->status[r->op] == OP_PENDING ? NULL : json_real((double)(h->complete_ns[r->op] - r->due_ns) / 1e6);
+        h->status[r->op] == OP_PENDING ? nullptr : json_real((double)(h->complete_ns[r->op] - r->due_ns) / 1e6);
     return json_pack("{s:I, s:o, s:o*, s:f, s:f, s:o*, s:b, s:o, s:o*}", "op", (json_int_t)r->op, "text",
                      json_string_nocheck(text_finish(&text)), "region", region, "due", ns_to_seconds(r->due_ns), "ms",
                      (double)r->latency_ns / 1e6, "ended_ms", ended, "answered", r->answered, "tries", tries, "parts",
-                     r->answered ? parts_json(h, r->op) : NULL);
+                     r->answered ? parts_json(h, r->op) : nullptr);
 }
 
 json_t *latency_slowest_json(const struct run_requests *r) {

@@ -47,7 +47,7 @@ uint32_t limits_of_checks(const struct check_result *checks, size_t count,
 
 static void add_diagnosis(json_t *limit, const struct report_input *in, const struct check_result *c) {
     if (!has_diagnosis(c)) return;
-    json_t *options = json_loads(text_or(in->run->options_json, "{}"), 0, NULL);
+    json_t *options = json_loads(text_or(in->run->options_json, "{}"), 0, nullptr);
     uint32_t places = MIN(in->nodes + (uint32_t)json_integer_at(options, "spares"), FAULT_ENDPOINTS_MAX);
     json_decref(options);
 

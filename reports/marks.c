@@ -65,7 +65,7 @@ struct marks marks_of_metric(enum measure measure, double value, struct client_e
                               .too_few = limits_surge};
     case MEASURE_ELECTIONS:
     case MEASURE_LEADERS: return (struct marks){.at_least = m->third_party}; /* polls can miss some */
-    default: return (struct marks){0};
+    default: return (struct marks){};
     }
 }
 
@@ -76,7 +76,7 @@ const char *marks_text(struct marks sum, uint32_t runs) {
 }
 
 const char *compare_marks(const struct compare_row *row, const struct compared_target *t) {
-    struct marks sum = {0};
+    struct marks sum = {};
     uint32_t runs = 0;
     for (const struct compared_run *run = t->runs; run < t->runs + t->runs_count; run++) {
         double value = run->done ? compare_value(row, run->measured) : NAN;

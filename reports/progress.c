@@ -31,7 +31,7 @@ static void lock_terminal(void) {
 }
 
 static void draw(uint64_t start_ns) {
-    struct winsize window = {0};
+    struct winsize window = {};
     char line[160];
     uint64_t now_ns = monotonic_ns(), seconds = (now_ns - start_ns) / NS_PER_S;
     if (shared->output_ns > now_ns - SILENCE_NS) return;
@@ -56,7 +56,7 @@ void progress_start(void) {
     int ends[2];
     pthread_mutexattr_t kind;
     if (shared || !isatty(STDERR_FILENO)) return;
-    void *memory = mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    void *memory = mmap(nullptr, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (memory == MAP_FAILED || pipe2(ends, O_CLOEXEC)) return;
     shared = memory;
     shared->output_ns = monotonic_ns();
@@ -71,7 +71,7 @@ void progress_start(void) {
         _exit(0);
     }
     close(ends[0]);
-    if (child > 0) waitpid(child, NULL, 0);
+    if (child > 0) waitpid(child, nullptr, 0);
 }
 
 void progress_show(const char *format, ...) {

@@ -31,7 +31,7 @@ static void set_members(lua_State *L, json_t *object) {
 static void push_json(lua_State *L, json_t *value) {
     size_t i;
     json_t *part;
-    luaL_checkstack(L, 2, NULL);
+    luaL_checkstack(L, 2, nullptr);
     switch (value ? json_typeof(value) : JSON_NULL) {
     case JSON_OBJECT:
         lua_newtable(L);
@@ -73,7 +73,7 @@ static int native_escape(lua_State *L) {
 
 /* script_string(text, [bytes_max]) returns a JSON string that is safe in a script element. */
 static int native_script_string(lua_State *L) {
-    struct buffer out = {0};
+    struct buffer out = {};
     script_string(&out, check_bytes(L, 1), optional_limit(L, 2));
     return push_text(L, text_finish(&out));
 }
@@ -92,14 +92,14 @@ static int native_node_name(lua_State *L) {
 
 static int native_embedded(lua_State *L) {
     const struct embedded_file *file = embedded_find(luaL_checkstring(L, 1));
-    return push_text(L, file ? file->text : NULL);
+    return push_text(L, file ? file->text : nullptr);
 }
 
 /* write(path, text) is file_replace. It returns why it failed, or nothing. */
 static int native_write(lua_State *L) {
     const char *path = luaL_checkstring(L, 1);
     struct bytes text = check_bytes(L, 2);
-    struct buffer content = {0};
+    struct buffer content = {};
     struct error e;
     buffer_append(&content, text.data, text.size);
     int failed = file_replace(path, &content, &e);
@@ -143,7 +143,7 @@ static int open_native(lua_State *L) {
     static const luaL_Reg functions[] = {
         {"escape", native_escape},       {"script_string", native_script_string}, {"csv_field", native_csv_field},
         {"node_name", native_node_name}, {"embedded", native_embedded},           {"write", native_write},
-        {"gnuplot", native_gnuplot},     {"rank_distance", native_rank_distance}, {NULL, NULL},
+        {"gnuplot", native_gnuplot},     {"rank_distance", native_rank_distance}, {nullptr, nullptr},
     };
     luaL_newlib(L, functions);
     push_text(L, HARROW_VERSION);

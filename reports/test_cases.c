@@ -27,7 +27,7 @@ const char *note_line(const json_t *note) {
 }
 
 static const char *note_lines(const json_t *notes) {
-    struct buffer out = {0};
+    struct buffer out = {};
     for (size_t i = 0; i < json_array_size(notes); i++)
         buffer_printf(&out, "note: %s\n", note_line(json_array_get(notes, i)));
     return text_finish(&out);
@@ -49,7 +49,7 @@ static const char *xml(const char *text) {
 
 /* Only harrow may name an attachment: the server publishes that file. */
 static const char *without_attachments(const char *text) {
-    struct buffer out = {0};
+    struct buffer out = {};
     for (const char *at = text; *at; at++)
         buffer_printf(&out, "%s%c", at > text && strncmp(at - 1, "[[ATTACHMENT|", 13) == 0 ? " " : "", *at);
     return text_finish(&out);
@@ -91,7 +91,7 @@ int report_junit(const char *path, const json_t *cases, const json_t *notes, str
     size_t count = json_array_size(cases);
     double time = 0;
     for (size_t i = 0; i < count; i++) time += json_number_at(json_array_get(cases, i), "seconds");
-    struct buffer out = {0};
+    struct buffer out = {};
     const char *totals = text_printf("name=\"harrow\" tests=\"%zu\" failures=\"%zu\" errors=\"%zu\" time=\"%.3f\"",
                                      count, count_cases(cases, CASE_FAILED), count_cases(cases, CASE_ERROR), time);
     buffer_printf(&out,
@@ -135,19 +135,19 @@ int report_summary(const char *path, const json_t *cases, const json_t *notes, c
 }
 
 static const char *encoded(const char *text, const char *special) {
-    struct buffer out = {0};
+    struct buffer out = {};
     for (; *text; text++) buffer_printf(&out, strchr(special, *text) ? "%%%02X" : "%c", *text);
     return text_finish(&out);
 }
 
 void report_annotations(FILE *out, const json_t *cases, const json_t *notes) {
-    size_t i, shown[CASE_RESULTS] = {0};
+    size_t i, shown[CASE_RESULTS] = {};
     const json_t *c;
     json_array_foreach(cases, i, c) {
         if (result_of(c) == CASE_PASSED || shown[result_of(c)]++ >= SHOWN_MAX) continue;
         const char *file = json_text_at(c, "file"), *detail = json_text_at(c, "detail");
         const char *place = strstr(detail, text_printf("%s:", file));
-        long line = place && *file ? strtol(place + strlen(file) + 1, NULL, 10) : 0;
+        long line = place && *file ? strtol(place + strlen(file) + 1, nullptr, 10) : 0;
         fprintf(out, "%s%s file=%s,line=%ld,title=%s::%s\n", console_control("::"),
                 result_of(c) == CASE_SKIPPED ? "warning" : "error", encoded(file, "%\r\n:,"), line > 0 ? line : 1,
                 encoded(json_text_at(c, "name"), "%\r\n:,"), encoded(detail, "%\r\n"));

@@ -30,13 +30,13 @@ static int refuse_path(const char *path, const char *why, struct error *e) {
 }
 
 static int read_file(const char *path, struct bytes *out, struct error *e) {
-    struct buffer text = {0};
+    struct buffer text = {};
     if (is_translated(path)) {
         int failed = translate_target(path, &text, e);
         *out = bytes_of(text.data, text.size);
         return failed;
     }
-    const char *why = file_read(path, FILE_BYTES_MAX, &text) ? strerror(errno) : NULL;
+    const char *why = file_read(path, FILE_BYTES_MAX, &text) ? strerror(errno) : nullptr;
     if (!why && text.size > FILE_BYTES_MAX) why = "the file is larger than 8 MiB or is not text";
     int failed = why ? refuse_path(path, why, e) : lua_bundle(path, &text, e);
     *out = bytes_of(text.data, text.size);
@@ -106,7 +106,7 @@ static int describe_fields(struct target *t, struct error *e) {
     t->program = t->install->command;
     t->image = third_party_image(t->file, t->spec);
     t->has_own_folder = is_path(t->spec);
-    t->folder = t->has_own_folder ? facts.folder : NULL;
+    t->folder = t->has_own_folder ? facts.folder : nullptr;
     t->why_fixed = "its target file has no functions to list, add and remove members";
     t->third_party = t->has_data_folder = true;
     t->runs_as_nobody = third_party_has(t->file, TARGET_USER);
@@ -171,7 +171,7 @@ struct secret_set *target_secrets(const struct target *t) {
 }
 
 static void conceal_file(struct third_party_target *file, struct buffer *out) {
-    secrets_conceal(third_party_secrets(file), "target", third_party_source(file), NULL, out);
+    secrets_conceal(third_party_secrets(file), "target", third_party_source(file), nullptr, out);
 }
 
 void target_conceal(const struct target *t, struct buffer *out) {
@@ -185,7 +185,7 @@ static struct third_party_target *load_file(const char *name, struct bytes text,
         error_set(e, "%s has a reference to the secret %s, as in a run's copy; write the value in its place", name,
                   missing);
         free(missing);
-        return NULL;
+        return nullptr;
     }
 
     struct third_party_target *file = third_party_load(name, text, e);
@@ -202,7 +202,7 @@ static int read_copy(const char *name, const char *path, struct bytes *out, stru
 
     struct error why;
     struct bytes text = {};
-    struct third_party_target *original = read_file(name, &text, &why) ? NULL : load_file(name, text, &why);
+    struct third_party_target *original = read_file(name, &text, &why) ? nullptr : load_file(name, text, &why);
     char *missing = secrets_first_missing(original ? third_party_secrets(original) : &(struct secret_set){}, *out);
     if (!original) {
         error_set(e, "the secret %s is missing. A run stores no secrets, so harrow reads them from its target: %s",
@@ -269,7 +269,7 @@ static int read_settings(struct target *t, uint8_t *settings, struct error *e) {
 
 static int describe_protocol(struct target *t, struct error *e) {
     const struct protocol *p = t->protocol;
-    uint8_t settings[PROTOCOL_SETTINGS_MAX] = {0};
+    uint8_t settings[PROTOCOL_SETTINGS_MAX] = {};
     if (read_settings(t, settings, e)) return -1;
     struct protocol_value chosen = variant_properties(p, settings);
     variant_text(p, settings, t->variant);
@@ -285,7 +285,7 @@ static int describe_protocol(struct target *t, struct error *e) {
     t->transparent = t->known_store = t->retries = t->checksums = true;
     t->transfers = !p->leaderless && !p->lacks_transfer;
     t->restores = !p->leaderless && !p->lacks_restore && !chosen.forgets;
-    t->changes_members = p->change != NULL;
+    t->changes_members = p->change != nullptr;
     t->forgets = chosen.forgets;
     t->promises.stale_reads = t->promises.session_order = chosen.session_reads;
     t->default_promises = t->promises;
@@ -298,7 +298,7 @@ static void add_word(char ***list, const char *word, size_t size) {
     while (*list && (*list)[count]) count++;
     *list = xrealloc(*list, (count + 2) * sizeof **list);
     (*list)[count] = xformat("%.*s", (int)size, word);
-    (*list)[count + 1] = NULL;
+    (*list)[count + 1] = nullptr;
 }
 
 /* Adds the words of a setting to a list. A backslash makes a blank or a colon part of a word. */
@@ -363,7 +363,7 @@ static int apply_program_setting(struct target *t, const char *setting, struct e
 /* Describes a node program: its command, and its settings as environment variables. */
 static int describe_node_program(struct target *t, struct error *e) {
     static const char no_cache[] = "PYTHONDONTWRITEBYTECODE=1"; /* or the first run would differ from the second */
-    char *path = realpath(t->name, NULL);
+    char *path = realpath(t->name, nullptr);
     if (!path) return refuse_path(t->name, strerror(errno), e);
     add_word(&t->argv, path, strlen(path));
     add_word(&t->env, no_cache, strlen(no_cache));
@@ -401,17 +401,17 @@ static bool is_program(const struct target *t) {
     if (!is_path(t->spec) || strcasestr(basename(t->name), ".lua") || is_translated(t->name)) return false;
     if (stat(t->name, &status) || !S_ISREG(status.st_mode)) return false;
     struct error ignored;
-    struct bytes text = {0};
+    struct bytes text = {};
     bool may_load = read_file(t->name, &text, &ignored) == 0 && text.size && text.data[0] != '#';
-    struct third_party_target *file = may_load ? third_party_load(t->name, text, &ignored) : NULL;
-    bool loads = file != NULL;
+    struct third_party_target *file = may_load ? third_party_load(t->name, text, &ignored) : nullptr;
+    bool loads = file != nullptr;
     third_party_free(file);
     free((void *)(uintptr_t)text.data);
     return !loads;
 }
 
 static int describe(struct target *t, const char *path, struct error *e) {
-    t->protocol = path ? NULL : protocol_find(t->name);
+    t->protocol = path ? nullptr : protocol_find(t->name);
     if (t->protocol) return describe_protocol(t, e);
     if (!path && is_program(t)) return describe_node_program(t, e);
     int failed = path               ? read_copy(t->name, path, &t->text, e)
@@ -433,7 +433,7 @@ static const struct target *load(const char *spec, const char *path, struct erro
     t->title = t->name = xformat("%.*s", (int)third_party_name_size(spec), spec);
     t->settings = xstrdup("");
     if (describe(t, path, e) == 0) {
-        t->copy = path ? xstrdup(path) : NULL;
+        t->copy = path ? xstrdup(path) : nullptr;
         t->next = loaded;
         return loaded = t;
     }
@@ -445,12 +445,12 @@ static const struct target *load(const char *spec, const char *path, struct erro
     free(t->name);
     free(t->spec);
     free(t);
-    return NULL;
+    return nullptr;
 }
 
 const struct target *target_get(const char *spec, struct error *e) {
     size_t size = third_party_name_size(spec);
-    const char *copy = NULL;
+    const char *copy = nullptr;
     for (const struct target *t = loaded; t; t = t->next) {
         if (strcmp(t->spec, spec) == 0) return t;
         if (!copy && strlen(t->name) == size && strncmp(t->name, spec, size) == 0) copy = t->copy;
@@ -515,7 +515,7 @@ bool target_specs_equal(const char *a, const char *b) {
 }
 
 const struct target *target_for_mutant(const struct target *given, const char *mutant) {
-    const struct mutant *m = mutant ? mutant_find(mutant) : NULL;
+    const struct mutant *m = mutant ? mutant_find(mutant) : nullptr;
     const struct protocol *p = given->protocol;
     if (!m || !m->settings || !p || !(mutant_is_of(m, p->name) || mutant_is_of(m, "store"))) return given;
     char *longer = xformat("%s:%s", given->spec, m->settings);
@@ -559,22 +559,22 @@ bool target_is_change_moment(const struct target *t, const char *name) {
     const struct log_patterns *logs = third_party_log_patterns(t->file);
     for (const struct log_pattern *p = logs->items; p < logs->items + logs->count; p++)
         if (p->moment && strcmp(p->moment, name) == 0) return p->of_change;
-    const struct moment *m = t->protocol ? protocol_moment_named(t->protocol, name) : NULL;
+    const struct moment *m = t->protocol ? protocol_moment_named(t->protocol, name) : nullptr;
     return m && m->of_change;
 }
 
 const char *const *target_message_names(const struct target *t) {
-    return t->runs_in_process ? t->protocol->message_names : NULL;
+    return t->runs_in_process ? t->protocol->message_names : nullptr;
 }
 
 const char *target_message_kind(const struct target *t, uint8_t kind, struct message_layout *out) {
-    return t->runs_in_process && t->protocol->lay_out ? protocol_message_kind(t->protocol, kind, out) : NULL;
+    return t->runs_in_process && t->protocol->lay_out ? protocol_message_kind(t->protocol, kind, out) : nullptr;
 }
 
 bool target_has_size(const struct target *t, uint32_t founders) {
     struct error unused;
     return !t->file || (third_party_check_size(t->file, founders, &unused) == 0 &&
-                        third_party_divide(t->file, founders, &(struct services){0}, &unused) == 0);
+                        third_party_divide(t->file, founders, &(struct services){}, &unused) == 0);
 }
 
 bool target_outline(const struct target *t, uint32_t size, struct third_party_outline *out) {
@@ -582,7 +582,7 @@ bool target_outline(const struct target *t, uint32_t size, struct third_party_ou
 }
 
 int target_image(const struct target *t, const struct container_image **out, struct error *e) {
-    *out = t->image ? image_get(t->image, e) : NULL;
+    *out = t->image ? image_get(t->image, e) : nullptr;
     return t->image && !*out ? -1 : 0;
 }
 
@@ -591,7 +591,7 @@ int targets_load_images(struct error *e) {
         if (third_party_has_pods(t->file) && third_party_load_pod_images(t->file, t->spec, e)) return -1;
     for (const struct target *t = loaded; t; t = t->next)
         for (uint32_t node = 0; node < MEMBERS_MAX; node++)
-            if (target_image(target_of_node(t, node), &(const struct container_image *){NULL}, e)) return -1;
+            if (target_image(target_of_node(t, node), &(const struct container_image *){}, e)) return -1;
     return 0;
 }
 
@@ -603,14 +603,14 @@ const char *target_missing(const struct target *t) {
         error_set(&of_service, "service %s: %s", t->services.list[i].name, missing);
         return of_service.text;
     }
-    if (t->image) return image_get(t->image, &why) ? NULL : why.text;
-    return t->file ? install_missing(t->install) : NULL;
+    if (t->image) return image_get(t->image, &why) ? nullptr : why.text;
+    return t->file ? install_missing(t->install) : nullptr;
 }
 
 json_t *target_program(const struct target *t) {
-    if (!t->image) return t->file ? install_program(t->install) : NULL;
+    if (!t->image) return t->file ? install_program(t->install) : nullptr;
     const struct container_image *image = image_get(t->image, &(struct error){""});
-    return image ? json_pack("{s:o, s:s}", "path", json_text(image->name), "version", image->digest) : NULL;
+    return image ? json_pack("{s:o, s:s}", "path", json_text(image->name), "version", image->digest) : nullptr;
 }
 
 int target_need_file(const struct target *t, struct error *e) {
@@ -645,14 +645,14 @@ void target_each_varied_setting(const struct target *t, target_setting_visitor *
         if (!target_spec_sets(t, t->protocol->settings[i].name))
             visit_protocol_setting(&t->protocol->settings[i], visit, ctx);
     size_t count = 0;
-    const struct third_party_setting *all = t->file ? third_party_settings_all(t->file, &count) : NULL;
+    const struct third_party_setting *all = t->file ? third_party_settings_all(t->file, &count) : nullptr;
     for (size_t i = 0; i < count; i++)
         if (all[i].varied_count && !target_spec_sets(t, all[i].name))
             visit(ctx, all[i].name, (const char *const *)all[i].varied, all[i].varied_count);
 }
 
 const char *target_task(const struct target *t, size_t i) {
-    return t->file ? third_party_task(t->file, i) : NULL;
+    return t->file ? third_party_task(t->file, i) : nullptr;
 }
 
 bool target_has_operation(const struct target *t, const char *name) {

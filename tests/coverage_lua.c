@@ -29,7 +29,7 @@ __attribute__((constructor)) static void map_marks(void) {
     if (fd < 0) return;
     size_t size = embedded_files_count * sizeof *marks;
     assert(lseek(fd, 0, SEEK_END) >= (off_t)size);
-    marks = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    marks = mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     assert(marks != MAP_FAILED);
     close(fd);
 }
@@ -95,7 +95,7 @@ static const lua_Hook relays[RELAYS] = {relay_0, relay_1, relay_2, relay_3, rela
 static lua_Hook relay_of(lua_Hook hook) {
     if (!hook || hook == relay_0) return relay_0;
     for (int i = 1; i < RELAYS; i++) {
-        lua_Hook found = NULL;
+        lua_Hook found = nullptr;
         if (hook == relays[i] || atomic_compare_exchange_strong(&hooks[i], &found, hook) || found == hook)
             return relays[i];
     }
@@ -104,7 +104,7 @@ static lua_Hook relay_of(lua_Hook hook) {
 
 void __wrap_lua_sethook(lua_State *L, lua_Hook hook, int mask, int interval) {
     if (marks)
-        __real_lua_sethook(L, relay_of(mask ? hook : NULL), mask | LUA_MASKLINE, interval);
+        __real_lua_sethook(L, relay_of(mask ? hook : nullptr), mask | LUA_MASKLINE, interval);
     else
         __real_lua_sethook(L, hook, mask, interval);
 }
@@ -112,6 +112,6 @@ void __wrap_lua_sethook(lua_State *L, lua_Hook hook, int mask, int interval) {
 /* The states that harrow makes with lua_newstate have limits, so they get a hook anyway. */
 lua_State *__wrap_luaL_newstate(void) {
     lua_State *L = __real_luaL_newstate();
-    if (L) __wrap_lua_sethook(L, NULL, 0, 0);
+    if (L) __wrap_lua_sethook(L, nullptr, 0, 0);
     return L;
 }

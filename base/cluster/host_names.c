@@ -51,7 +51,7 @@ void host_names_move(struct host_names *names, uint8_t node, uint8_t heir) {
 }
 
 uint32_t host_names_address(const struct host_names *names, uint32_t endpoint, uint32_t i) {
-    const struct address_table *t = host_names_moves(names) && endpoint < names->table.nodes ? &names->table : NULL;
+    const struct address_table *t = host_names_moves(names) && endpoint < names->table.nodes ? &names->table : nullptr;
     if (names && endpoint < names->count && *names->node[endpoint].addresses) {
         for (const uint32_t *fixed = names->node[endpoint].addresses; *fixed; fixed++)
             if (i-- == 0) return *fixed;
@@ -84,5 +84,5 @@ uint32_t host_names_find(const struct host_names *names, struct bytes name) {
 const struct published_port *host_names_published(const struct host_names *names, uint16_t outer) {
     for (uint32_t i = 0; names && i < names->published_count; i++)
         if (names->published[i].outer == outer) return &names->published[i];
-    return NULL;
+    return nullptr;
 }

@@ -56,7 +56,7 @@ static inline bool host_names_are_dynamic(const struct host_names *names) {
 }
 
 static inline const struct pod_slots *host_names_slots(const struct host_names *names) {
-    return names ? names->slots : NULL;
+    return names ? names->slots : nullptr;
 }
 
 static inline uint32_t host_names_moves(const struct host_names *names) {

@@ -45,7 +45,7 @@ static bool is_well_formed(const struct member_change *c) {
 }
 
 static enum change_step clear_unused_ids(struct members *next) {
-    EACH_PLACE(place, mask_of_first(MEMBERS_MAX) ^ members_all(next)) next->id[place] = (struct member_id){0};
+    EACH_PLACE(place, mask_of_first(MEMBERS_MAX) ^ members_all(next)) next->id[place] = (struct member_id){};
     return CHANGE_NEXT;
 }
 
@@ -82,7 +82,7 @@ const char *members_refusal_text(enum change_step refusal) {
     case CHANGE_REFUSED_MALFORMED: return "the change names a node twice, or one that cannot exist";
     case CHANGE_REFUSED_PLACE_TAKEN: return "another member has that node's number; remove that member first";
     case CHANGE_REFUSED_NO_VOTER: return "the cluster would have no voter";
-    default: return NULL;
+    default: return nullptr;
     }
 }
 

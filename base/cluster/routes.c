@@ -10,7 +10,7 @@
 const struct service_route *route_at(const struct host_names *names, uint32_t address) {
     for (size_t i = 0; address && has_routes(names) && i < names->routes->count; i++)
         if (names->routes->list[i].address == address) return &names->routes->list[i];
-    return NULL;
+    return nullptr;
 }
 
 /* Without a ready pod, kube-proxy uses the draining ones (pkg/proxy/topology.go in Kubernetes). DNS does not. */
@@ -62,7 +62,7 @@ static const struct route_port *port_named(const struct service_route *r, const 
                       route_name(r).text);
         if (strcasecmp(full_name, own.text) == 0) return p;
     }
-    return NULL;
+    return nullptr;
 }
 
 struct route_match routes_find(const struct host_names *names, const char *full_name) {
@@ -80,12 +80,12 @@ struct route_match routes_find(const struct host_names *names, const char *full_
             if (strcasecmp(full_name, route_node_name(names, r, (uint8_t)node).text) == 0) nodes |= 1u << node;
         if (nodes) return (struct route_match){r, .nodes = nodes};
     }
-    return (struct route_match){0};
+    return (struct route_match){};
 }
 
 struct route_match routes_search(const struct host_names *names, struct bytes name) {
     static const char *const endings[] = {".svc." CLUSTER_DOMAIN, "." CLUSTER_DOMAIN, ""};
-    if (!has_routes(names) || name.size >= DNS_NAME_BYTES) return (struct route_match){0};
+    if (!has_routes(names) || name.size >= DNS_NAME_BYTES) return (struct route_match){};
 
     char full[2 * DNS_NAME_BYTES];
     snprintf(full, sizeof full, "%.*s.%s.svc." CLUSTER_DOMAIN, (int)name.size, (const char *)name.data,

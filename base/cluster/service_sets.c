@@ -4,7 +4,7 @@
 const struct service *service_named(const struct services *all, const char *name) {
     EACH_SERVICE(s, all)
         if (strcmp(s->name, name) == 0) return s;
-    return NULL;
+    return nullptr;
 }
 
 uint32_t services_one_shot_nodes(const struct services *all) {

@@ -6,7 +6,7 @@
 const struct service *service_of_node(const struct services *all, uint32_t node) {
     for (uint32_t i = 0; all && node < NODES_MAX && i < all->count; i++)
         if (all->list[i].nodes >> node & 1) return &all->list[i];
-    return NULL;
+    return nullptr;
 }
 
 uint32_t services_size(const struct services *all) {

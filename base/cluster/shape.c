@@ -27,7 +27,7 @@ struct quorum quorums_first_unmet(const struct quorums *q, uint32_t voters, uint
     if (!q->count && !quorum_is_met(of_voters, set)) return of_voters;
     for (uint32_t i = 0; i < q->count; i++)
         if (!quorum_is_met(q->list[i], set)) return q->list[i];
-    return (struct quorum){0};
+    return (struct quorum){};
 }
 
 bool quorums_can_serve(const struct quorums *q, uint32_t voters, uint32_t set) {

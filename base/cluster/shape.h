@@ -103,7 +103,7 @@ struct quorum quorums_first_unmet(const struct quorums *q, uint32_t voters,
 static inline const struct shape_group *group_of_node(const struct shape *s, uint32_t node) {
     for (const struct shape_group *g = s->groups; g < s->groups + s->count; g++)
         if (g->nodes >> node & 1) return g;
-    return NULL;
+    return nullptr;
 }
 
 static inline bool shape_has_no_leader(const struct shape *s) {

@@ -68,7 +68,7 @@ static int folder_size(const char *path) { /* including the last slash */
 }
 
 static const uint8_t *find(struct bytes text, const char *word) {
-    return text.size ? memmem(text.data, text.size, word, strlen(word)) : NULL;
+    return text.size ? memmem(text.data, text.size, word, strlen(word)) : nullptr;
 }
 
 /* Returns the first line of the copy of a file, or NULL. */
@@ -76,7 +76,7 @@ static const uint8_t *find_copy(struct bytes text, const char *file) {
     char heading[sizeof HEADING + FILE_NAME_BYTES + 2];
     snprintf(heading, sizeof heading, HEADING "%s:\n", file);
     const uint8_t *at = find(text, heading);
-    return at ? at + strlen(heading) : NULL;
+    return at ? at + strlen(heading) : nullptr;
 }
 
 /* Lua also ends a line at a carriage return, so each kind of line break becomes a newline. */
@@ -102,14 +102,15 @@ static const char *read_inside(const char *folder, const char *path, struct buff
     if (size > 1 && (strncmp(real, real_folder, size) != 0 || real[size] != '/'))
         return "a link leads out of the directory; copy the file instead";
     if (!S_ISREG(status.st_mode)) return "it is not a regular file";
-    return file_read(real, BUNDLE_BYTES_MAX, out) ? strerror(errno) : NULL;
+    return file_read(real, BUNDLE_BYTES_MAX, out) ? strerror(errno) : nullptr;
 }
 
 /* Returns the string in `require "name"` or `require("name")`, where `rest` follows the word. */
 static struct bytes literal_argument(struct bytes rest) {
     const uint8_t *at = rest.data, *end = at + rest.size;
     while (at < end && (isspace(*at) || *at == '(')) at++;
-    const uint8_t *close = at < end && (*at == '"' || *at == '\'') ? memchr(at + 1, *at, (size_t)(end - at - 1)) : NULL;
+    const uint8_t *close =
+        at < end && (*at == '"' || *at == '\'') ? memchr(at + 1, *at, (size_t)(end - at - 1)) : nullptr;
     return close ? bytes_of(at + 1, (size_t)(close - at - 1)) : bytes_str("");
 }
 
@@ -125,15 +126,15 @@ static int append_required(const struct bundle *b, const char *from, struct byte
 /* Appends a file, if it exists, and those that it requires. `from` and `line` are the place that requires it. */
 static int append_file(const struct bundle *b, const char *file, const char *from, uint32_t line) {
     char *path = xformat("%s%s", b->folder, file);
-    const struct embedded_file *embedded = b->embedded && strchr(file, '/') ? embedded_find(path) : NULL;
-    struct buffer raw = {0};
+    const struct embedded_file *embedded = b->embedded && strchr(file, '/') ? embedded_find(path) : nullptr;
+    struct buffer raw = {};
     int failed = 0;
-    if (embedded || (!b->embedded && (stat(path, &(struct stat){0}) == 0 || (errno != ENOENT && errno != ENOTDIR)))) {
-        const char *why = embedded ? NULL : read_inside(*b->folder ? b->folder : ".", path, &raw);
+    if (embedded || (!b->embedded && (stat(path, &(struct stat){}) == 0 || (errno != ENOENT && errno != ENOTDIR)))) {
+        const char *why = embedded ? nullptr : read_inside(*b->folder ? b->folder : ".", path, &raw);
         struct bytes content = embedded ? bytes_str(embedded->text) : bytes_of(raw.data, raw.size);
         if (!why && !embedded && b->text->size + raw.size > BUNDLE_BYTES_MAX)
             why = "together, the files are larger than 1 MiB";
-        if (!why && lua_source(&content, NULL)) why = "it is in UTF-16; save it as UTF-8";
+        if (!why && lua_source(&content, nullptr)) why = "it is in UTF-16; save it as UTF-8";
         if (!why) lua_bundle_append(b->text, file, content);
         if (why)
             failed = error_set(b->e, "%s:%u: cannot require %s: %s", from, line, path, why);
@@ -181,7 +182,7 @@ int lua_bundle(const char *path, struct buffer *text, struct error *e) {
 }
 
 void lua_bundle_embedded(const char *folder, struct buffer *text) {
-    bundle(folder, true, text, NULL);
+    bundle(folder, true, text, nullptr);
 }
 
 void lua_bundle_list(const char *path, struct bytes text, struct buffer *out) {
@@ -211,7 +212,7 @@ static struct bytes push_copy(lua_State *L, const uint8_t *at, const uint8_t *en
 bool lua_bundle_push(lua_State *L, struct bytes text, const char *file) {
     const uint8_t *copy = find_copy(text, file);
     if (copy) push_copy(L, copy, text.data + text.size);
-    return copy != NULL;
+    return copy != nullptr;
 }
 
 int lua_bundle_require(lua_State *L, const char *path, struct bytes text, lua_bundle_compile *compile) {
@@ -233,7 +234,7 @@ int lua_bundle_require(lua_State *L, const char *path, struct bytes text, lua_bu
         return luaL_error(L,
                           "cannot require '%s': there is no file %s, or the name does not follow require in quotes%s",
                           name, chunk + 1, strstr(file, "/lua.lua") ? "; leave out \".lua\"" : "");
-    lua_pushlightuserdata(L, NULL); /* marks the file as being loaded */
+    lua_pushlightuserdata(L, nullptr); /* marks the file as being loaded */
     lua_setfield(L, 2, file);
     compile(L, chunk, push_copy(L, copy, text.data + text.size));
     lua_pushvalue(L, 1);

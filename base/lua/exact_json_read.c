@@ -66,10 +66,10 @@ static bool read_number(struct parser *r) {
 
     bool is_integer = !strpbrk(copy, ".eE");
     if (is_integer && text.size <= SHORT_INTEGER_MAX) {
-        lua_pushinteger(r->L, strtoll(copy, NULL, 10));
+        lua_pushinteger(r->L, strtoll(copy, nullptr, 10));
         return true;
     }
-    double rounded = is_integer || r->fractions == JSON_FRACTIONS_EXACT ? NAN : strtod(copy, NULL);
+    double rounded = is_integer || r->fractions == JSON_FRACTIONS_EXACT ? NAN : strtod(copy, nullptr);
     if (isfinite(rounded)) {
         lua_pushnumber(r->L, rounded);
         return true;
@@ -80,12 +80,12 @@ static bool read_number(struct parser *r) {
 static bool read_value(struct parser *r, uint32_t depth) {
     struct json *j = &r->json;
     if (depth > DEPTH_MAX) return json_fail(j, "nested more than %u levels deep", DEPTH_MAX);
-    luaL_checkstack(r->L, 8, NULL);
+    luaL_checkstack(r->L, 8, nullptr);
     if (json_take(j, '[')) return read_array(r, depth);
     if (json_take(j, '{')) return read_object(r, depth);
     switch (j->at < j->end ? *j->at : 0) {
     case '"': return read_string(r);
-    case 'n': lua_pushlightuserdata(r->L, NULL); return json_word(j, "null");
+    case 'n': lua_pushlightuserdata(r->L, nullptr); return json_word(j, "null");
     case 't': lua_pushboolean(r->L, true); return json_word(j, "true");
     case 'f': lua_pushboolean(r->L, false); return json_word(j, "false");
     case '-':
@@ -136,11 +136,11 @@ static int mark_object(lua_State *L) {
 
 void exact_json_open(lua_State *L) {
     static const luaL_Reg functions[] = {
-        {"number", number_new}, {"array", mark_array}, {"object", mark_object}, {NULL, NULL}};
+        {"number", number_new}, {"array", mark_array}, {"object", mark_object}, {nullptr, nullptr}};
     luaL_newmetatable(L, JSON_ARRAY_TYPE);
     luaL_newmetatable(L, JSON_OBJECT_TYPE);
     lua_pop(L, 2);
     luaL_newlib(L, functions);
-    lua_pushlightuserdata(L, NULL);
+    lua_pushlightuserdata(L, nullptr);
     lua_setfield(L, -2, "null");
 }

@@ -117,7 +117,7 @@ static int order_members(const void *a, const void *b) {
 /* Writes the members in the order of the table, and then sorts their texts. Each text ends in a comma. */
 static int put_object(struct output *w, int at, uint32_t depth) {
     lua_State *L = w->L;
-    struct member *members = NULL;
+    struct member *members = nullptr;
     size_t count = 0, capacity = 0;
     int top = lua_gettop(L), rc = 0;
     put(w, "{");
@@ -135,7 +135,7 @@ static int put_object(struct output *w, int at, uint32_t depth) {
     lua_settop(L, top);
 
     if (rc == 0 && count) {
-        struct buffer sorted = {0};
+        struct buffer sorted = {};
         size_t first = members[0].start;
         qsort(members, count, sizeof *members, order_members);
         for (size_t i = 0; i < count; i++) buffer_append(&sorted, w->text.data + members[i].start, members[i].size);
@@ -159,7 +159,7 @@ static int put_table(struct output *w, int at, uint32_t depth) {
 
     if (w->for_server && lua_rawlen(L, at) == 0)
         return error_set(w->e, "a table that is not a list can only have strings as keys");
-    if (w->for_server && !lua_list_is_whole(L, at, lua_rawlen(L, at), NULL))
+    if (w->for_server && !lua_list_is_whole(L, at, lua_rawlen(L, at), nullptr))
         return error_set(w->e, "a list cannot have named fields or gaps; use json.null to fill a gap");
     return put_list(w, at, depth);
 }
@@ -193,7 +193,7 @@ static int push_text(lua_State *L) {
 }
 
 int exact_json_write(lua_State *L, int at, enum json_rules rules, struct bytes *out, struct error *e) {
-    luaL_checkstack(L, 2 * SERVER_DEPTH_MAX + 8, NULL);
+    luaL_checkstack(L, 2 * SERVER_DEPTH_MAX + 8, nullptr);
     struct output w = {L, metatable_named(L, JSON_ARRAY_TYPE), metatable_named(L, JSON_OBJECT_TYPE),
                        rules == JSON_FOR_SERVER, .e = e};
     int rc = put_value(&w, lua_absindex(L, at), 0);

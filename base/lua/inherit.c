@@ -44,7 +44,7 @@ static int index_table(lua_State *L) {
 
 /* Like lua_gettable, but gives nil if __index raises an error. */
 static int get_or_nil(lua_State *L, int at) {
-    luaL_checkstack(L, 4, NULL);
+    luaL_checkstack(L, 4, nullptr);
     lua_getglobal(L, "pcall"); /* unlike lua_pcall, a sandbox's version does not catch an exceeded limit */
     lua_pushcfunction(L, index_table);
     lua_pushvalue(L, at);
@@ -82,7 +82,7 @@ void inherit_keys(lua_State *L, int at, enum inherited what) {
     int parent = lua_gettop(L) + 1;
     bool is_copy = false;
     at = lua_absindex(L, at);
-    luaL_checkstack(L, 8, NULL);
+    luaL_checkstack(L, 8, nullptr);
 
     lua_pushvalue(L, at);
     for (int i = 0; i < PARENTS_MAX && luaL_getmetafield(L, parent, "__index") == LUA_TTABLE; i++) {

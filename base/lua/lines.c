@@ -46,7 +46,7 @@ struct scan {
 static const char watcher_key;
 
 static struct scan push_maps(lua_State *L) {
-    luaL_checkstack(L, STACK_SLOTS, NULL);
+    luaL_checkstack(L, STACK_SLOTS, nullptr);
     lua_rawgetp(L, LUA_REGISTRYINDEX, &watcher_key);
     struct scan s = {L, lua_touserdata(L, -1), lua_gettop(L)};
     for (int map = 1; s.watcher && map <= MAPS; map++) lua_getiuservalue(L, s.maps, map);
@@ -191,7 +191,7 @@ void lua_lines_watch(lua_State *L, bool (*is_watched)(lua_State *L, const char *
 
 static const struct mark *find_mark(const struct scan *s, int table, const char *field) {
     lua_State *L = s->L;
-    if (!s->watcher || s->watcher->steps > STEPS_MAX || get(L, s->maps + COPIES, table) == LUA_TNIL) return NULL;
+    if (!s->watcher || s->watcher->steps > STEPS_MAX || get(L, s->maps + COPIES, table) == LUA_TNIL) return nullptr;
     if (!field) {
         get(L, s->maps + CREATED, table);
         return lua_touserdata(L, -1);
@@ -200,7 +200,7 @@ static const struct mark *find_mark(const struct scan *s, int table, const char 
     lua_getfield(L, -1, field);
     lua_pushstring(L, field);
     lua_rawget(L, table);
-    if (!is_same(L, -1, -2)) return NULL; /* code that is not watched has changed it */
+    if (!is_same(L, -1, -2)) return nullptr; /* code that is not watched has changed it */
     get(L, s->maps + ASSIGNED, table);
     lua_getfield(L, -1, field);
     return lua_touserdata(L, -1);
@@ -211,5 +211,5 @@ struct lua_line lua_lines_find(lua_State *L, int at, const char *field) {
     struct scan s = push_maps(L);
     const struct mark *mark = find_mark(&s, at, field);
     lua_settop(L, s.maps - 1);
-    return mark ? mark->at : (struct lua_line){0};
+    return mark ? mark->at : (struct lua_line){};
 }

@@ -36,7 +36,7 @@ static bool fixed_parse(const char *text, struct fixed *out) {
     if (*at == 'e' || *at == 'E') {
         at += at[1] == '-' || at[1] == '+' ? 2 : 1;
         if (skip_digits(&at) == 0) return false;
-        exponent = strtol(end + 1, NULL, 10);
+        exponent = strtol(end + 1, nullptr, 10);
         exponent = MAX(MIN(exponent, INT16_MAX), INT16_MIN);
     }
 
@@ -96,7 +96,7 @@ static int push_fixed(lua_State *L, const struct fixed *x) {
 const char *number_print_float(double value, char text[static FLOAT_TEXT_BYTES]) {
     int digits = 1;
     do snprintf(text, FLOAT_TEXT_BYTES, "%.*g", digits, value);
-    while (strtod(text, NULL) != value && ++digits <= 17);
+    while (strtod(text, nullptr) != value && ++digits <= 17);
     return text;
 }
 
@@ -167,7 +167,7 @@ static int to_string(lua_State *L) {
 static void push_metatable(lua_State *L) {
     static const luaL_Reg methods[] = {
         {"__add", add},    {"__sub", subtract},  {"__unm", negate},         {"__eq", is_equal},
-        {"__lt", is_less}, {"__le", is_at_most}, {"__tostring", to_string}, {NULL, NULL}};
+        {"__lt", is_less}, {"__le", is_at_most}, {"__tostring", to_string}, {nullptr, nullptr}};
     if (!luaL_newmetatable(L, NUMBER_TYPE)) return;
     luaL_setfuncs(L, methods, 0);
     lua_pushboolean(L, false);
@@ -195,7 +195,7 @@ bool number_push(lua_State *L, struct bytes text) {
     memcpy(copy, text.data, text.size);
     copy[text.size] = 0;
     if (strlen(copy) < text.size || !fixed_parse(copy, &x)) return false;
-    luaL_checkstack(L, 5, NULL);
+    luaL_checkstack(L, 5, nullptr);
     if (fixed_integer(&x, &integer)) {
         lua_pushinteger(L, integer);
         return true;
@@ -215,7 +215,7 @@ bool number_push(lua_State *L, struct bytes text) {
 }
 
 const char *number_text(lua_State *L, int at) {
-    return lua_type(L, at) == LUA_TUSERDATA ? luaL_testudata(L, at, NUMBER_TYPE) : NULL;
+    return lua_type(L, at) == LUA_TUSERDATA ? luaL_testudata(L, at, NUMBER_TYPE) : nullptr;
 }
 
 int number_new(lua_State *L) {

@@ -130,7 +130,7 @@ static int ordered_pairs(lua_State *L) {
 static int ordered_next(lua_State *L) {
     luaL_checktype(L, 1, LUA_TTABLE);
     lua_settop(L, 2);
-    struct key after, best = {0}, k;
+    struct key after, best = {}, k;
     bool first = lua_isnil(L, 2), found = false;
     if (!first && !key_read(L, 2, &after)) fail_unordered(L, 2);
     uint64_t count = 0;

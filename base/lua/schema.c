@@ -46,7 +46,7 @@ static const char *describe(const struct schema_reader *r) {
     char shown[41];
     if (r->describe) return r->describe(L, -1);
     if (lua_isnil(L, -1)) return "nothing";
-    if (lua_isboolean(L, -1) || lua_type(L, -1) == LUA_TNUMBER) return luaL_tolstring(L, -1, NULL);
+    if (lua_isboolean(L, -1) || lua_type(L, -1) == LUA_TNUMBER) return luaL_tolstring(L, -1, nullptr);
     if (!lua_isstring(L, -1)) return lua_pushfstring(L, "a %s", luaL_typename(L, -1));
     snprintf(shown, sizeof shown, "%s", lua_tostring(L, -1));
     return lua_pushfstring(L, "the string \"%s\"", shown);
@@ -178,7 +178,7 @@ static void report_unknown_keys(const struct schema_reader *r, const struct sche
     for (size_t i = 0; i < names_count; i++, lua_settop(r->L, table))
         if (find_row(fields, names[i]) == known_count) schema_report_unknown(r, names[i], known, known_count);
     if (keys_count > names_count + items_count)
-        schema_fail(r, NULL, "every field needs a name, as in { %s = ... }", fields->name);
+        schema_fail(r, nullptr, "every field needs a name, as in { %s = ... }", fields->name);
     lua_settop(r->L, table);
 }
 
@@ -207,14 +207,14 @@ static void read_fields(const struct schema_reader *r, const struct schema_field
         if (lua_getfield(L, -1, inner.name) != LUA_TNIL) {
             schema_read_value(&inner, &fields[i], out);
         } else if (fields[i].required) {
-            schema_fail(r, NULL, "%s is missing; it must be %s", inner.name, type_names[fields[i].type]);
+            schema_fail(r, nullptr, "%s is missing; it must be %s", inner.name, type_names[fields[i].type]);
         }
         lua_pop(L, 1);
     }
 }
 
 void schema_read(const struct schema_reader *r, const struct schema_field *fields, void *out) {
-    luaL_checkstack(r->L, STACK_SLOTS, NULL);
+    luaL_checkstack(r->L, STACK_SLOTS, nullptr);
     check_type(r, SCHEMA_TABLE, false);
     read_fields(r, fields, 0, out);
 }
@@ -272,11 +272,12 @@ bool lua_list_is_whole(lua_State *L, int at, size_t size, const char *other) {
 static void read_list(const struct schema_reader *r, const struct schema_field *row, void *out) {
     size_t count = lua_rawlen(r->L, -1);
     if (!row->fields && !lua_list_is_whole(r->L, lua_gettop(r->L), count, "n") /* of table.pack */)
-        schema_fail(r, r->field, "%s must be a list, but it has the key '%s'", r->name, luaL_tolstring(r->L, -1, NULL));
+        schema_fail(r, r->field, "%s must be a list, but it has the key '%s'", r->name,
+                    luaL_tolstring(r->L, -1, nullptr));
     if (count == 0 && row->low > 0) schema_fail(r, r->field, "%s must not be empty", r->name);
     if (!is_in_range(row, (double)count))
         schema_fail(r, r->field, "%s must have %g to %g elements, not %zu", r->name, row->low, row->high, count);
-    read_items(r, row, NULL, count, out);
+    read_items(r, row, nullptr, count, out);
     if (row->fields) read_nested_fields(r, row, count, out);
 }
 
@@ -298,7 +299,7 @@ void schema_read_value(const struct schema_reader *r, const struct schema_field 
         struct bytes text;
     } value = {.integer = 1};
     if (row->or_function && lua_isfunction(L, -1)) return;
-    luaL_checkstack(L, STACK_SLOTS, NULL);
+    luaL_checkstack(L, STACK_SLOTS, nullptr);
     check_type(r, row->type, row->or_function);
     inherit_keys(L, -1, INHERIT_ELEMENTS);
     switch (row->type) {

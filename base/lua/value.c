@@ -16,7 +16,7 @@ static bool read_packed_size(lua_State *L, lua_Integer *size) {
 /* Visits all keys, since the `#` of { nil, 5 } depends on the version of Lua. */
 static int read_list_size(lua_State *L, int at, size_t *size, struct error *e) {
     lua_Integer last = 0, packed = -1;
-    luaL_checkstack(L, 4, NULL);
+    luaL_checkstack(L, 4, nullptr);
     for (lua_pushnil(L); lua_next(L, at); lua_pop(L, 1)) {
         lua_Integer index = lua_isinteger(L, -2) ? lua_tointeger(L, -2) : 0;
         if (index > last) last = index;

@@ -76,7 +76,7 @@ static void add_text(lua_State *L, struct yaml_reader *r) {
 static void add_alias(lua_State *L, struct yaml_reader *r) {
     lua_getfield(L, ANCHORS_AT, (const char *)r->event.data.alias.anchor);
     const struct anchor *anchor = lua_touserdata(L, -1);
-    push_event(L, r, "alias", NULL);
+    push_event(L, r, "alias", nullptr);
     if (anchor) {
         set_integer(L, "origin", anchor->index);
         r->size.events += anchor->size.events - 1;
@@ -131,12 +131,12 @@ static int return_problem(lua_State *L, const char *problem, yaml_mark_t at, boo
 static const char *exceeded_limit(lua_State *L, const struct yaml_reader *r) {
     if (r->depth > DEPTH_MAX) return lua_pushfstring(L, "%d levels of nesting", DEPTH_MAX);
     if (r->size.events > EVENTS_MAX) return lua_pushfstring(L, "%d keys and values", EVENTS_MAX);
-    return r->size.bytes > YAML_MIB_MAX << 20 ? lua_pushfstring(L, "%d MiB of text", YAML_MIB_MAX) : NULL;
+    return r->size.bytes > YAML_MIB_MAX << 20 ? lua_pushfstring(L, "%d MiB of text", YAML_MIB_MAX) : nullptr;
 }
 
 static int read_events(lua_State *L) {
     struct yaml_reader *r = lua_touserdata(L, 1);
-    luaL_checkstack(L, 2 * DEPTH_MAX + LUA_MINSTACK, NULL);
+    luaL_checkstack(L, 2 * DEPTH_MAX + LUA_MINSTACK, nullptr);
     lua_newtable(L);
     lua_newtable(L);
     for (; yaml_parser_parse(&r->parser, &r->event); yaml_event_delete(&r->event)) {
@@ -154,9 +154,9 @@ static int read_events(lua_State *L) {
 int yaml_events(lua_State *L) {
     size_t size;
     const char *text = luaL_checklstring(L, 1, &size);
-    struct yaml_reader r = {0};
+    struct yaml_reader r = {};
     lua_settop(L, 1);
-    if (!yaml_parser_initialize(&r.parser)) return return_problem(L, NULL, (yaml_mark_t){0}, false);
+    if (!yaml_parser_initialize(&r.parser)) return return_problem(L, nullptr, (yaml_mark_t){}, false);
     yaml_parser_set_input_string(&r.parser, (const unsigned char *)text, size);
 
     /* The call is protected, so that the parser is freed even if Lua reaches its limit of memory. */

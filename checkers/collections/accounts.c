@@ -37,7 +37,7 @@ static bool book(struct queue *q, uint32_t op, struct value element) {
     if (!put && q->receipts && list_size(element)) element = k->h->pool[element.first];
     if (!value_is_scalar(element)) key_unfit(k, op, "has an element that is neither an integer nor a string");
     if (!value_is_scalar(element) || !BUDGET_ROOM(&k->budget, q->accounts, known, q->accounts_capacity)) return false;
-    q->accounts[known] = (struct account){0};
+    q->accounts[known] = (struct account){};
     struct account *a = &q->accounts[element_number(&q->elements, element)];
     *(put ? &a->put : &a->take) = op;
     a->tried += put;

@@ -280,7 +280,7 @@ static void print_anomaly(const struct append_check *a, const struct anomaly *n,
 
 static void report_anomalies(const struct append_check *a, bool verdict_only) {
     const struct anomaly *worst = &a->anomalies[0];
-    struct buffer line = {0}, text = {0};
+    struct buffer line = {}, text = {};
     for (uint32_t i = 0; i < a->anomalies_count; i++) {
         const struct anomaly *n = &a->anomalies[i];
         if (n->kind < worst->kind) worst = n;
@@ -343,7 +343,7 @@ static void check_key(struct key_check *check, const uint32_t *ops, uint32_t cou
 
 static void judge(const void *what, const struct history *h, const struct check_options *o, struct check_result *out) {
     struct append_check a = {.out = out};
-    if (!key_check_start(&a.k, "append", NULL, h, o, out)) return;
+    if (!key_check_start(&a.k, "append", nullptr, h, o, out)) return;
     bool known = key_check_all(&a.k, check_key, out);
     if (a.anomalies_count) {
         report_anomalies(&a, o && o->verdict_only);

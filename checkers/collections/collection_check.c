@@ -226,9 +226,9 @@ static enum decision decide_items(const struct collection *c, struct budget *b, 
     assert(!c->repeated);
     enum decision d = c->d->decide(c, b, f, kept);
     if (d != DECIDED_INVALID || c->unknowns == 0) return d;
-    struct finding other = {0};
-    uint8_t *others = kept ? xcalloc((size_t)c->elements + 1, 1) : NULL;
-    d = decide_supposed(c, false, b, f ? &other : NULL, others);
+    struct finding other = {};
+    uint8_t *others = kept ? xcalloc((size_t)c->elements + 1, 1) : nullptr;
+    d = decide_supposed(c, false, b, f ? &other : nullptr, others);
     if (d == DECIDED_INVALID && f) {
         struct finding swapped = *f;
         *f = other;
@@ -238,7 +238,7 @@ static enum decision decide_items(const struct collection *c, struct budget *b, 
     finding_free(&other);
     free(others);
     if (d != DECIDED_VALID) return d;
-    d = decide_supposed(c, true, b, NULL, NULL);
+    d = decide_supposed(c, true, b, nullptr, nullptr);
     /* A FIFO queue releases its oldest elements first, so if this assignment fails, all others do. */
     if (d != DECIDED_INVALID || (c->d->kind == FIFO && c->empties == 0)) return d;
     return UNDECIDED;
@@ -260,7 +260,7 @@ static enum decision decide_all(const struct collection *c, struct budget *b, st
 
 static bool still_wrong(const struct collection *c, const uint8_t *keep, struct budget *b) {
     struct collection part;
-    bool wrong = collection_subset(c, keep, &part, b) && decide_all(&part, b, NULL, NULL) == DECIDED_INVALID;
+    bool wrong = collection_subset(c, keep, &part, b) && decide_all(&part, b, nullptr, nullptr) == DECIDED_INVALID;
     memory_free(&part.memory);
     return wrong;
 }

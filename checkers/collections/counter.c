@@ -57,7 +57,7 @@ static void fenwick_add(struct counter *c, uint32_t position, int64_t delta) {
 
 /* The sums below a position. */
 static struct sums fenwick_sum(const struct counter *c, uint32_t position) {
-    struct sums s = {0};
+    struct sums s = {};
     for (uint32_t i = position; i > 0; i -= i & (~i + 1)) {
         s.all += c->fenwick[i].all;
         s.positive += c->fenwick[i].positive;
@@ -84,7 +84,7 @@ static bool sum_up(const struct history *h, struct counter *c, struct memory *m)
 /* Adds that may or may not be in a difference: begun before the read's end, neither surely in the base nor surely in
  * between. */
 static void judge_since(struct counter_check *k, const struct counter *c, uint32_t read, const struct since *since) {
-    struct sums sure = since->between, base = {0};
+    struct sums sure = since->between, base = {};
     int64_t start = 0;
     if (since->read == NONE) {
         sure = c->done[c->t.invoked[read]];
@@ -144,7 +144,7 @@ static bool is_counter(struct counter_check *k, struct counter *c) {
     const struct history *h = k->k.h;
     uint64_t adds = 0, others = 0, total = 0;
     c->grows = true;
-    const char *wrong = NULL;
+    const char *wrong = nullptr;
     for (uint32_t i = 0; i < c->t.count; i++) {
         uint32_t op = c->t.ops[i];
         if (h->f[op] == OP_ADD) {
@@ -210,7 +210,7 @@ static uint32_t list_adds(const struct history *h, const struct wrong_read *f, u
 static void report_finding(const struct counter_check *k, struct check_result *out) {
     const struct history *h = k->k.h;
     const struct wrong_read *f = &k->first;
-    struct buffer line = {0}, text = {0};
+    struct buffer line = {}, text = {};
     int64_t value = read_value(h, f->op);
     buffer_printf(&line, "%s: read by client %s returned %" PRId64 ", but ", show_key(h, h->key[f->op]).text,
                   client_of_op(h, f->op).text, value);
@@ -242,7 +242,7 @@ static void report_finding(const struct counter_check *k, struct check_result *o
 static void judge_all(const void *what, const struct history *h, const struct check_options *o,
                       struct check_result *out) {
     struct counter_check k = {.adds = 0};
-    if (!key_check_start(&k.k, "counter", NULL, h, o, out)) return;
+    if (!key_check_start(&k.k, "counter", nullptr, h, o, out)) return;
     bool known = key_check_all(&k.k, check_key, out);
     if (k.wrong) {
         report_finding(&k, out);

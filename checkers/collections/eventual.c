@@ -75,7 +75,7 @@ static bool sums_for(struct sums *s, struct eventual_check *k, uint32_t read) {
 static void sums_free(struct sums *s, struct budget *b) {
     budget_release(b, s->count * sizeof *s->spans);
     free(s->spans);
-    *s = (struct sums){0};
+    *s = (struct sums){};
 }
 
 static bool sums_have(const struct sums *s, int64_t sum) {
@@ -109,7 +109,7 @@ static void find_short_read(struct eventual_check *k, const struct timeline *c, 
 
 /* Reads that the same adds precede and overlap may return the same: mostly that is all of them. */
 static void judge_final_reads(struct eventual_check *k, const struct timeline *c) {
-    struct sums s = {0};
+    struct sums s = {};
     uint32_t sure = NONE, begun = NONE;
     for (uint32_t read = 0; read < c->count && !k->k.finding.line.size && !budget_spent_now(&k->k.budget); read++) {
         if (!is_final_read(k->k.h, c->ops[read])) continue;
@@ -134,7 +134,7 @@ static void judge_final_reads(struct eventual_check *k, const struct timeline *c
 static bool are_sums(struct eventual_check *k, const uint32_t *ops, uint32_t count) {
     const struct history *h = k->k.h;
     uint64_t total = 0;
-    const char *why = NULL;
+    const char *why = nullptr;
     for (uint32_t i = 0; i < count && !why; i++) {
         struct value v = h->f[ops[i]] == OP_ADD ? h->argument[ops[i]] : h->result[ops[i]];
         if (is_add(h, ops[i])) {

@@ -82,7 +82,7 @@ static void report_never_empty(const struct collection *c, const struct action *
     finding_op(f, a->op);
     buffer_printf(&f->line, "client %s found it empty, but it was never empty during that operation: ",
                   client_of_op(c->h, a->op).text);
-    describe_chain(c, a->invoked + 1, a->returned, NULL, f);
+    describe_chain(c, a->invoked + 1, a->returned, nullptr, f);
 }
 
 enum decision empties_decide(const struct collection *c, struct budget *b, struct finding *f) {

@@ -89,7 +89,7 @@ static void set_done(uint32_t *config, uint64_t done) {
 
 /* NULL: the budget is spent. */
 static uint32_t *copy_of_before(struct frontier *s) {
-    if (budget_spent_by(s->budget, s->before[WORD_TOTAL] / WORDS_PER_WORK + 1)) return NULL;
+    if (budget_spent_by(s->budget, s->before[WORD_TOTAL] / WORDS_PER_WORK + 1)) return nullptr;
     memcpy(s->scratch, s->before, (WORDS_HEAD + s->before[WORD_TOTAL]) * sizeof *s->scratch);
     return s->scratch;
 }

@@ -59,14 +59,14 @@ static bool says_nothing(const struct history *h, uint32_t op) {
 }
 
 static const char *set_unfit(const struct history *h, uint32_t op) {
-    if (says_nothing(h, op)) return NULL;
-    if (h->f[op] != OP_READ) return h->argument[op].kind != VALUE_NIL ? NULL : "adds nothing";
+    if (says_nothing(h, op)) return nullptr;
+    if (h->f[op] != OP_READ) return h->argument[op].kind != VALUE_NIL ? nullptr : "adds nothing";
     struct value v = h->result[op];
-    if (v.kind == VALUE_NIL) return NULL;
+    if (v.kind == VALUE_NIL) return nullptr;
     if (v.kind != VALUE_LIST) return "is a read that did not return a list";
     for (uint32_t i = 0; i < v.size; i++)
         if (h->pool[v.first + i].kind == VALUE_NIL) return "is a read that returned null as an element";
-    return NULL;
+    return nullptr;
 }
 
 static void number_elements(struct set_history *s, uint32_t op, struct budget *b) {
@@ -460,7 +460,7 @@ static void sweep(const struct levels *l, struct budget *b, struct finding *f) {
         uint32_t event = s->events[at];
         if (event == NONE) continue;
         bool read = event & SET_READ;
-        const struct member *m = read ? NULL : &s->members[event];
+        const struct member *m = read ? nullptr : &s->members[event];
         bool begins = read ? s->reads[event & ~SET_READ].invoked == at : m->invoked == at;
         if (!read && m->returned == NONE && l->member[event] == NONE) continue;
         if (!begins) {
@@ -489,7 +489,7 @@ static void judge_key(struct key_check *k, const uint32_t *ops, uint32_t count) 
     struct set_verdict *v = (struct set_verdict *)k;
     struct set_history s = {.h = k->h};
     element_table_start(&s.table, k->h, &k->budget);
-    const char *why = NULL;
+    const char *why = nullptr;
     for (uint32_t i = 0; i < count && !why; i++) {
         why = set_unfit(k->h, ops[i]);
         if (why) key_unfit(k, ops[i], why);
@@ -535,7 +535,7 @@ static void judge_sets(const void *what, const struct history *h, const struct c
                        struct check_result *out) {
     const struct set_check *check = what;
     struct set_verdict v = {.judge = check->judge, .repeats_allowed = check->repeats_allowed};
-    struct buffer account = {0};
+    struct buffer account = {};
     if (!set_judge_keys(&v, check->name, h, o, out)) return;
     print_account(&v, &account);
     struct judged reads = {v.reads - v.earlier_reads, "successful reads"};
@@ -616,7 +616,7 @@ static bool print_figure(const char *name, uint64_t ns, const struct check_optio
  *| broadcast, and read. */
 
 void check_stable_latency(const struct history *h, const struct check_options *o, struct check_result *out) {
-    struct buffer latencies = {0}, text = {0};
+    struct buffer latencies = {}, text = {};
     struct set_verdict v = {.judge = judge_set_full, .repeats_allowed = true, .latencies = &latencies};
     bool judged = set_judge_keys(&v, "stable-latency", h, o, out);
     size_t count = latencies.size / sizeof(uint64_t);
@@ -626,8 +626,8 @@ void check_stable_latency(const struct history *h, const struct check_options *o
         uint64_t *ns = (void *)latencies.data;
         qsort(ns, count, sizeof *ns, order_u64);
         bool good = print_figure("median", ns[count / 2], o, &median_ms_option, &text);
-        print_figure("p95", ns[count * 95 / 100], o, NULL, &text);
-        print_figure("p99", ns[count * 99 / 100], o, NULL, &text);
+        print_figure("p95", ns[count * 95 / 100], o, nullptr, &text);
+        print_figure("p99", ns[count * 99 / 100], o, nullptr, &text);
         good &= print_figure("max", ns[count - 1], o, &max_ms_option, &text);
         result_left_out(out, v.never_read, "elements", NEVER_READ);
         result_set_valid(out, JUDGED(count, "elements that persisted"), "%zu element%s%s", count, plural(count),

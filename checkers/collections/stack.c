@@ -92,7 +92,7 @@ static uint32_t find_push(const struct stack *s, uint32_t n, struct range of, st
 }
 
 static struct node latest_in(const struct stack *s, struct range in) {
-    struct node most = {0};
+    struct node most = {};
     for (uint32_t a = s->leaves + in.first, b = s->leaves + in.last; a <= b; a /= 2, b /= 2) {
         uint32_t ends[2] = {a % 2 == 1 ? a++ : 0, b % 2 == 0 ? b-- : 0};
         for (uint32_t i = 0; i < 2; i++) {

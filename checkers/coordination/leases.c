@@ -60,26 +60,27 @@ static const char *result_error(const struct key_check *k, uint32_t op) {
     const struct history *h = k->h;
     struct value v = h->result[op];
     int64_t keys;
-    if (!lease_succeeded(k, op)) return NULL;
+    if (!lease_succeeded(k, op)) return nullptr;
     switch (lease_role_of(k, op)) {
     case LEASE_GRANT: {
         bool fits = lease_ttl_ms(h, op, op) >= 0 &&
                     (v.kind != VALUE_LIST || (history_integer(h, h->pool[v.first + 1], &keys) && keys > 0));
-        return fits ? NULL : "is a grant that did not return the TTL in ms, or [TTL in ms, number of keys]";
+        return fits ? nullptr : "is a grant that did not return the TTL in ms, or [TTL in ms, number of keys]";
     }
     case LEASE_KEEPALIVE:
-        if (duration_ms(h, v) >= 0 || v.kind == VALUE_NIL || history_value_is(h, v, "true")) return NULL;
+        if (duration_ms(h, v) >= 0 || v.kind == VALUE_NIL || history_value_is(h, v, "true")) return nullptr;
         return "is a keepalive that did not return the TTL in ms, true or false";
     case LEASE_READ:
-        return lease_keys_found(h, op) >= 0 ? NULL : "is a read that did not return the number of keys, true or false";
-    default: return NULL;
+        return lease_keys_found(h, op) >= 0 ? nullptr
+                                            : "is a read that did not return the number of keys, true or false";
+    default: return nullptr;
     }
 }
 
 /* Returns the lease's successful grant. Returns NONE if there is none, or if a result is malformed; k->unknown then has
  * the reason. */
 static uint32_t lease_find_grant(struct key_check *k, const uint32_t *ops, uint32_t count) {
-    const char *why = NULL;
+    const char *why = nullptr;
     uint32_t at = NONE, grant = NONE;
     for (uint32_t i = 0; i < count && !why; i++) {
         at = ops[i];
@@ -224,7 +225,7 @@ static void judge_read(struct lease *l, uint32_t op, const struct renewal *longe
 
 static void judge_reads_and_keepalives(struct lease *l) {
     struct key_check *k = &l->all->k;
-    const struct renewal *longest = NULL;
+    const struct renewal *longest = nullptr;
     uint32_t ended = 0;
     for (uint32_t i = 0; i < l->count && key_continues(k); i++) {
         uint32_t op = l->ops[i];

@@ -40,7 +40,7 @@ static bool lock_read(struct lock *l, struct lock_check *c, const uint32_t *ops,
     struct memory *m = &c->k.memory;
     uint32_t *kept = memory_take(m, count, sizeof *kept), n = 0;
     *l = (struct lock){.h = h, .roles = memory_take(m, count, 1)};
-    l->tokens = c->kind->tokens ? memory_zeros(m, count, sizeof *l->tokens) : NULL;
+    l->tokens = c->kind->tokens ? memory_zeros(m, count, sizeof *l->tokens) : nullptr;
     if (c->k.budget.state != BUDGET_LEFT) return false;
     for (uint32_t i = 0; i < count; i++) {
         uint32_t op = ops[i];
@@ -310,7 +310,7 @@ void check_lock(const char *name, const struct history *h, const struct check_op
     kind.amounts = kind.shared && values_are_amounts(h, o);
     const struct evidence e = {.check = judge_locks,
                                .what = &kind,
-                               .object = kind.decide == check_ownership ? NULL : name,
+                               .object = kind.decide == check_ownership ? nullptr : name,
                                .words = KEEP_DETAIL};
     struct history answered = with_own_statuses(h);
     uint32_t failed = !kind.tokens && lock_answers_one_or_zero(h) ? fail_zero_answers(h, answered.status) : 0;

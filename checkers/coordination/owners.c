@@ -26,12 +26,12 @@ bool results_name_clients(const struct history *h) {
 
 /* Assigns each operation without a result to the client that the other results of its process name. */
 static bool infer_missing_owners(struct owners *o, const struct history *h, struct budget *b) {
-    struct map64 client_of = {0};
+    struct map64 client_of = {};
     bool fresh, fits = budget_claim(b, map64_bytes(&client_of, h->count));
     for (uint32_t op = 0; fits && op < h->count; op++)
         if (o->of[op] != NONE) *map64_put(&client_of, h->process[op], &fresh) = o->of[op];
     for (uint32_t op = 0; fits && op < h->count; op++) {
-        const uint64_t *client = o->of[op] == NONE ? map64_get(&client_of, h->process[op]) : NULL;
+        const uint64_t *client = o->of[op] == NONE ? map64_get(&client_of, h->process[op]) : nullptr;
         if (client) o->of[op] = (uint32_t)*client;
     }
     map64_free(&client_of);
@@ -54,7 +54,7 @@ bool owners_find(struct lock_check *c, struct check_result *out) {
         return false;
     }
     o->undecided = memory_zeros(&o->memory, h->count, sizeof *o->undecided);
-    o->all = fits && o->undecided ? memory_zeros(&o->memory, o->names.count, sizeof *o->all) : NULL;
+    o->all = fits && o->undecided ? memory_zeros(&o->memory, o->names.count, sizeof *o->all) : nullptr;
     if (!o->all) result_set_budget_spent(&c->k.budget, out);
     return o->all;
 }
@@ -74,7 +74,7 @@ struct lock_state {
 static struct owner *owner_at(const struct lock_state *s, uint32_t i) {
     struct owners *o = &s->c->owners;
     uint32_t number = o->of[s->l->t.ops[i]];
-    if (number == NONE) return NULL;
+    if (number == NONE) return nullptr;
     struct owner *owner = &o->all[number];
     if (owner->lock != o->locks) *owner = (struct owner){.lock = o->locks, .last = NONE};
     return owner;
@@ -93,7 +93,7 @@ static struct phrase show_owner(const struct lock_state *s, const struct owner *
 /* Adds the acquires of all current holders to the finding. Returns a holder other than `acquirer`, or NULL. */
 static const struct owner *add_holders_to_finding(const struct lock_state *s, const struct owner *acquirer) {
     const struct owners *o = &s->c->owners;
-    const struct owner *other = NULL;
+    const struct owner *other = nullptr;
     for (const struct owner *owner = o->all; owner < o->all + o->names.count; owner++) {
         if (owner->lock != o->locks || owner->held <= 0) continue;
         if (owner != acquirer) other = owner;
@@ -238,7 +238,7 @@ void check_ownership(const struct lock *l, struct lock_check *c) {
     struct lock_state s = {.l = l, .c = c, .f = &c->k.finding, .greatest = NONE};
     s.before = memory_take(&c->k.memory, l->t.count, sizeof *s.before);
     s.greatest_at_invocation =
-        c->kind->tokens ? memory_take(&c->k.memory, l->t.count, sizeof *s.greatest_at_invocation) : NULL;
+        c->kind->tokens ? memory_take(&c->k.memory, l->t.count, sizeof *s.greatest_at_invocation) : nullptr;
     if (c->k.budget.state != BUDGET_LEFT) return;
     c->owners.locks++;
     for (uint32_t at = 0; at < l->t.positions && key_continues(&c->k); at++) {
@@ -388,7 +388,7 @@ static void report_stuck(const struct lock_check *c, uint32_t stuck, struct chec
         if (c->owners.undecided[op] && h->key[op] == h->key[stuck] && h->invoke_ns[op] <= h->complete_ns[stuck])
             finding_op(&f, op);
     finding_op(&f, stuck);
-    finding_name_key(&f, h, h->key[stuck], NULL);
+    finding_name_key(&f, h, h->key[stuck], nullptr);
     finding_report(&f, h, out);
     finding_free(&f);
 }
@@ -409,7 +409,7 @@ bool owners_search(struct lock_check *c, const struct check_options *o, struct c
                                      .memory_bytes = holdings_bytes};
     struct check_options left = budget_left_as_options(&c->k.budget, o);
     struct check_result r;
-    left.order = NULL;
+    left.order = nullptr;
     left.verdict_only = true;
     check_steps(&undecided, &model, &left, &r);
     enum verdict verdict = r.verdict;

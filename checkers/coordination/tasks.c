@@ -107,18 +107,18 @@ static const char *delivery_error(const struct task_queue *q, uint32_t op) {
     struct value v = h->result[op], timeout = h->argument[op];
     int64_t count;
     if (timeout.kind != VALUE_NIL && duration_ms(h, timeout) < 0) return "has no visibility timeout in ms";
-    if (v.kind == VALUE_NIL) return NULL;
+    if (v.kind == VALUE_NIL) return nullptr;
     if (v.kind == VALUE_STRING && !q->string_messages) return "returned a string, but the messages are numbers";
     bool fits = (v.kind != VALUE_LIST || v.size <= 3) && value_is_scalar(message_of(h, v)) &&
                 value_is_scalar(receipt_in(h, v)) &&
                 (count_in(h, v).kind == VALUE_NIL || history_integer(h, count_in(h, v), &count));
-    return fits ? NULL : "did not return [message, receipt, count], [message, receipt] or a message";
+    return fits ? nullptr : "did not return [message, receipt, count], [message, receipt] or a message";
 }
 
 static const char *drain_error(const struct history *h, struct value v) {
     for (uint32_t i = 0; i < list_size(v); i++)
         if (!value_is_scalar(message_of(h, h->pool[v.first + i]))) return "did not return a list of messages";
-    return v.kind == VALUE_LIST || v.kind == VALUE_NIL ? NULL : "did not return a list of messages";
+    return v.kind == VALUE_LIST || v.kind == VALUE_NIL ? nullptr : "did not return a list of messages";
 }
 
 /* Returns why the operation is malformed, or NULL. */
@@ -126,21 +126,21 @@ static const char *operation_error(const struct task_queue *q, uint32_t op) {
     const struct history *h = q->h;
     struct value argument = h->argument[op], result = h->result[op];
     bool ok = status_of(h, op) == OP_OK;
-    if (status_of(h, op) == OP_FAIL) return NULL;
+    if (status_of(h, op) == OP_FAIL) return nullptr;
     switch (q->roles[h->f[op]]) {
     case TASK_ENQUEUE:
-        return value_is_scalar(argument) ? NULL : "has a message that is neither an integer nor a string";
-    case TASK_DEQUEUE: return ok ? delivery_error(q, op) : NULL;
+        return value_is_scalar(argument) ? nullptr : "has a message that is neither an integer nor a string";
+    case TASK_DEQUEUE: return ok ? delivery_error(q, op) : nullptr;
     case TASK_EXTEND:
         if (!is_pair(argument) || duration_ms(h, h->pool[argument.first + 1]) < 0) return "needs [receipt, ms]";
         break;
     case TASK_DEAD_LETTER:
-        return !ok || result.kind == VALUE_NIL || value_is_scalar(message_of(h, result)) ? NULL
+        return !ok || result.kind == VALUE_NIL || value_is_scalar(message_of(h, result)) ? nullptr
                                                                                          : "did not return a message";
-    case TASK_DRAIN: return ok ? drain_error(h, result) : NULL;
+    case TASK_DRAIN: return ok ? drain_error(h, result) : nullptr;
     default: break;
     }
-    return value_is_scalar(receipt_of(q, op)) ? NULL : "has a receipt that is neither an integer nor a string";
+    return value_is_scalar(receipt_of(q, op)) ? nullptr : "has a receipt that is neither an integer nor a string";
 }
 
 /* Counts the deliveries. Returns why the operation *bad is malformed, or NULL. */
@@ -153,7 +153,7 @@ static const char *count_deliveries(const struct task_queue *q, uint64_t *delive
         if (status_of(q->h, op) == OP_OK)
             *deliveries += role == TASK_DRAIN ? list_size(q->h->result[op]) : role == TASK_DEQUEUE;
     }
-    return NULL;
+    return nullptr;
 }
 
 static struct message *intern_message(struct task_queue *q, struct value name) {
@@ -270,7 +270,7 @@ static void apply_extend(struct task_queue *q, uint32_t op, enum op_status statu
 static const char *apply_receipt_operation(struct task_queue *q, uint32_t op, enum op_status status) {
     uint32_t id = element_find(&q->receipt_names, receipt_of(q, op));
     uint8_t role = q->roles[q->h->f[op]];
-    if (status == OP_FAIL) return NULL;
+    if (status == OP_FAIL) return nullptr;
     if (id != NONE && q->by_process) {
         const uint64_t *index = map64_get(&q->receipt_by_process, (uint64_t)q->h->process[op] << 32 | id);
         if (!index) return "has a receipt that its client did not get, and that stands for several messages";
@@ -280,7 +280,7 @@ static const char *apply_receipt_operation(struct task_queue *q, uint32_t op, en
     if (role == TASK_ACK) apply_ack(q, op, status, &q->receipts[id]);
     if (role == TASK_NACK) apply_nack(q, op, &q->receipts[id]);
     if (role == TASK_EXTEND) apply_extend(q, op, status, &q->receipts[id]);
-    return NULL;
+    return nullptr;
 }
 
 static void apply_drain(struct task_queue *q, uint32_t op) {
@@ -304,14 +304,14 @@ static const char *apply_operation(struct task_queue *q, uint32_t op) {
     uint8_t role = q->roles[h->f[op]];
     if (role == TASK_ENQUEUE) apply_enqueue(q, op, status);
     if (role == TASK_ACK || role == TASK_NACK || role == TASK_EXTEND) return apply_receipt_operation(q, op, status);
-    if (role == TASK_ENQUEUE) return NULL;
+    if (role == TASK_ENQUEUE) return nullptr;
     if (is_unknown_outcome(h, op) && q->unknown_takes != UINT64_MAX)
         q->unknown_takes = role == TASK_DRAIN ? UINT64_MAX : q->unknown_takes + 1;
-    if (status != OP_OK || h->result[op].kind == VALUE_NIL) return NULL;
+    if (status != OP_OK || h->result[op].kind == VALUE_NIL) return nullptr;
     if (role == TASK_DRAIN) apply_drain(q, op);
     if (role == TASK_DEAD_LETTER) apply_dead_letter(q, op);
     if (role == TASK_DEQUEUE) apply_dequeue(q, op);
-    return NULL;
+    return nullptr;
 }
 
 /* Interns the receipts. If one stands for several messages, as RabbitMQ's tags do, each process has its own. */
@@ -489,7 +489,7 @@ static void check_visibility(const struct task_queue *q, struct delivery *d, uin
     if (!sort_within(&k->budget, d, count, sizeof *d, compare_deliveries_by_end)) return;
     for (uint32_t i = 0; i < count; i++) {
         BISECT(uint32_t, others, 0, i, d[others].end_ns < d[i].hidden_until_ns);
-        const struct delivery *other = others ? &d[longest[others - 1]] : NULL;
+        const struct delivery *other = others ? &d[longest[others - 1]] : nullptr;
         if (other && other->hidden_until_ns > d[i].end_ns) {
             if (q->h->untimed)
                 key_unknown(k,
@@ -505,7 +505,7 @@ static void check_visibility(const struct task_queue *q, struct delivery *d, uin
 
 /* Checks that each delivery of one message reports a greater delivery count than the earlier deliveries. */
 static void check_delivery_counts(const struct task_queue *q, struct delivery *d, uint32_t count, struct key_check *k) {
-    const struct delivery *latest = NULL; /* of the deliveries with smaller counts, the one that begins last */
+    const struct delivery *latest = nullptr; /* of the deliveries with smaller counts, the one that begins last */
     if (!sort_within(&k->budget, d, count, sizeof *d, compare_deliveries_by_count)) return;
     for (uint32_t i = 0; i < count; i++) {
         if (d[i].count == NO_COUNT) continue;

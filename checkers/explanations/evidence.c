@@ -190,7 +190,7 @@ static void show_orders(const struct history *h, const struct evidence *e, struc
 void add_evidence(const struct history *h, const struct evidence *e, const struct judge *judge, struct budget *b,
                   void (*describe)(void *context, const struct history *shown, struct budget *b),
                   struct check_result *out) {
-    struct buffer text = {0};
+    struct buffer text = {};
     bool complete = expected_complete(h, out, b);
     struct history shown = complete ? *h : expected_dropped(h, out->ops, out->ops_count, b);
     bool small = h->count <= OPS_TO_START_FROM_MAX;
@@ -227,5 +227,5 @@ void check_with_evidence(const struct history *h, const struct evidence *e, cons
     a.options.verdict_only = true;
     const struct judge judge = {ask, &a, out->violations};
     struct budget b = budget_to_explain(&whole);
-    add_evidence(h, e, &judge, &b, NULL, out);
+    add_evidence(h, e, &judge, &b, nullptr, out);
 }

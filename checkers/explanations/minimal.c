@@ -18,8 +18,8 @@
 
 struct history history_view(const struct history *h, uint32_t capacity) {
     struct history p = *h;
-    p.columns = NULL;
-    p.origin = NULL;
+    p.columns = nullptr;
+    p.origin = nullptr;
     p.count = p.capacity = 0;
     history_reserve(&p, capacity);
     return p;
@@ -173,7 +173,7 @@ static bool stays_explained(struct minimizer *k, uint32_t index) {
         k->keep = trial;
     }
     const uint8_t *support = k->support[index];
-    bool all = support != NULL;
+    bool all = support != nullptr;
     for (uint32_t i = 0; all && i < k->all_count; i++) all = !support[i] || k->keep[i];
     return all || k->rests[index] == RESTS_ON_NONE || is_explained(k, index, (enum rests)k->rests[index]);
 }

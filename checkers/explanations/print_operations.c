@@ -118,7 +118,7 @@ void print_value(const struct history *h, struct value v, struct buffer *out) {
 }
 
 struct phrase show_value(const struct history *h, struct value v) {
-    struct buffer text = {0};
+    struct buffer text = {};
     print_value(h, v, &text);
     return show_buffer(&text);
 }
@@ -169,8 +169,8 @@ static void print_cells(const struct history *h, uint32_t op, struct buffer *out
 }
 
 void check_print_ops(const struct history *h, const uint32_t *ops, uint32_t count, struct buffer *out) {
-    int widths[COLUMNS] = {0};
-    struct buffer cells = {0};
+    int widths[COLUMNS] = {};
+    struct buffer cells = {};
     for (size_t column = 0; column < COLUMNS; column++) buffer_printf(&cells, "%s%c", headings[column], 0);
     for (uint32_t i = 0; i < count; i++) print_cells(h, ops[i], &cells);
     const char *text = buffer_text(&cells), *end = text + cells.size;
@@ -245,7 +245,7 @@ static void draw_bar(const struct bar *bar, uint32_t width, char *row) {
 
 void print_lanes(const struct history *h, const uint32_t *ops, uint32_t count, struct buffer *out) {
     if (count == 0 || count > LANES_OPS_MAX) return;
-    struct bar bars[LANES_OPS_MAX] = {0};
+    struct bar bars[LANES_OPS_MAX] = {};
     struct lane lanes[LANES_OPS_MAX];
     uint32_t invoked[LANES_OPS_MAX], returned[LANES_OPS_MAX];
     order_events(h, ops, count, invoked, returned);

@@ -85,7 +85,7 @@ static uint32_t value_after(const struct call *c) {
 static bool explain_stale(const struct partition *whole, const struct partition *least, const struct call *last,
                           struct buffer *out) {
     const struct history *h = whole->h;
-    const struct call *newest = NULL;
+    const struct call *newest = nullptr;
     uint32_t from = least->returns_count > LOOKS_MAX ? least->returns_count - LOOKS_MAX : 0;
     for (uint32_t i = from; i < least->returns_count; i++) {
         const struct call *c = &least->calls[least->returns[i]];
@@ -107,7 +107,7 @@ static bool explain_stale(const struct partition *whole, const struct partition 
 
 /* The call that returned first, or was invoked last, among those that saw or set the value. */
 static const struct call *call_on(const struct partition *p, uint32_t value, bool first_returned) {
-    const struct call *best = NULL;
+    const struct call *best = nullptr;
     for (uint32_t i = 0; i < p->count; i++) {
         const struct call *c = &p->calls[i];
         if (value_after(c) != value) continue;
@@ -133,8 +133,8 @@ static bool explain_crossed(const struct partition *whole, const struct partitio
         buffer_printf(out,
                       "%s, but %s had come after that: %s ended before %s began, and %s ended %s before the %s began",
                       show_observation(h, last->op).text, show_value_id(whole->values, h, value).text,
-                      show_op_of(NULL, h, before->op).text, show_op_of(NULL, h, between->op).text,
-                      seen == between ? "that" : show_op_of(NULL, h, seen->op).text,
+                      show_op_of(nullptr, h, before->op).text, show_op_of(nullptr, h, between->op).text,
+                      seen == between ? "that" : show_op_of(nullptr, h, seen->op).text,
                       show_gap(h, seen->op, last->op).text, history_function_name(h, h->f[last->op]));
         return true;
     }
@@ -152,7 +152,7 @@ static void print_could_be(const struct counterexample *ce, struct buffer *out) 
 static void explain_otherwise(const struct counterexample *ce, const struct call *last, struct buffer *out) {
     const struct history *h = ce->least.h;
     if (last->guard == GUARD_ANY)
-        buffer_printf(out, "%s was acknowledged", show_op_of(NULL, h, last->op).text);
+        buffer_printf(out, "%s was acknowledged", show_op_of(nullptr, h, last->op).text);
     else
         buffer_printf(out, "%s", show_observation(h, last->op).text);
     buffer_printf(out, ", but no order of %u operation%s allows it", ce->least.count, plural(ce->least.count));
@@ -235,7 +235,7 @@ void counterexample_explain(const struct counterexample *ce, const struct partit
                             struct check_result *out) {
     const struct partition *least = &ce->least;
     const struct call *last = &least->calls[ce->last];
-    struct buffer line = {0}, text = {0};
+    struct buffer line = {}, text = {};
     bool observes = p->sets_only && last->guard != GUARD_ANY;
     buffer_printf(&line, "%s: ", show_key(p->h, p->key).text);
     bool for_all = observes && (explain_unwritten(p, last, &line) || explain_stale(p, least, last, &line) ||

@@ -27,7 +27,7 @@ void found_order_add(struct found_order *f, const struct search *s) {
 void found_order_free(struct found_order *f) {
     free(f->ops);
     free(f->objects);
-    *f = (struct found_order){0};
+    *f = (struct found_order){};
 }
 
 /* The rank of an operation is the position of the invocation after which it takes effect. */
@@ -53,12 +53,12 @@ void found_order_merge(struct found_order *f, const struct history *h) {
 /* By the object that explains counterexamples of the check; false: it has none. */
 static bool judge_steps(const struct checker *c, const struct history *h, const struct check_options *o,
                         struct check_result *out) {
-    struct model model = {0};
+    struct model model = {};
     struct history answered = with_own_statuses(h); /* an acquire that returned false took no lock */
     answers_to_statuses(h, answered.status, false);
     if (c->takes_initial) model = model_with_initial(c->name, o->initial);
     struct object *object =
-        object_make(strcmp(c->name, "append") == 0 ? "list" : c->name, c->takes_initial ? &model : NULL, &answered);
+        object_make(strcmp(c->name, "append") == 0 ? "list" : c->name, c->takes_initial ? &model : nullptr, &answered);
     if (object) check_steps(&answered, object_steps(object), o, out);
     bool judged = object;
     object_free(object);

@@ -198,12 +198,12 @@ struct model model_with_initial(const char *name, struct value initial) {
 /* The model takes a read of nil for a read of the initial value. But a key that was written exists, even if the value
  * was the initial one again. */
 static void find_vanished_key(const struct history *h, struct check_result *out) {
-    struct map64 written = {0}; /* by key: the acknowledged change that ended first */
+    struct map64 written = {}; /* by key: the acknowledged change that ended first */
     for (uint32_t op = 0; op < h->count && out->verdict == VERDICT_VALID; op++) {
         if (h->status[op] != OP_OK) continue;
         const uint64_t *write = map64_get(&written, h->key[op]);
         if (h->f[op] != OP_READ) {
-            if (!write || h->complete_ns[op] < h->complete_ns[*write]) *map64_put(&written, h->key[op], NULL) = op;
+            if (!write || h->complete_ns[op] < h->complete_ns[*write]) *map64_put(&written, h->key[op], nullptr) = op;
         } else if (write && h->result[op].kind == VALUE_NIL && h->complete_ns[*write] < h->invoke_ns[op]) {
             result_set(out, VERDICT_INVALID,
                        "%s: read by client %s returned null, but the key had been written %s before the read began",

@@ -151,7 +151,7 @@ static void replace_appends(const struct versions *v, struct partition *named) {
 
 /* Decides a translated copy of the partition, and removes the new values afterwards. */
 static enum decision decide_versions(struct search *s, const struct versions *v, struct budget *b) {
-    struct partition named = {0};
+    struct partition named = {};
     uint32_t values_count = v->p->values->count;
     partition_copy(v->p, &named);
     replace_appends(v, &named);

@@ -35,7 +35,7 @@ static const struct model *const all[MODELS_COUNT] = {&models[0], &models[1], &m
 const struct model *model_find(const char *name) {
     for (size_t i = 0; i < MODELS_COUNT; i++)
         if (strcmp(models[i].name, name) == 0) return &models[i];
-    return NULL;
+    return nullptr;
 }
 
 const struct model *const *models_all(size_t *count) {

@@ -203,7 +203,7 @@ static void pick_ops(const struct partition *p, const struct history *shown, con
 
 void counterexample_describe(struct counterexample *ce, struct search *s, const struct partition *p,
                              const struct history *shown, const struct check_result *out, struct budget *b) {
-    struct partition *least = &ce->least, all = {0}, scratch = {0};
+    struct partition *least = &ce->least, all = {}, scratch = {};
     pick_ops(p, shown, out->ops, out->ops_count, &all);
     partition_prefix(&all, all.returns_count, least);
     for (uint32_t returns = all.returns_count - 1; returns > 0; returns--) {
@@ -218,7 +218,7 @@ void counterexample_describe(struct counterexample *ce, struct search *s, const 
 }
 
 void counterexample_find(struct counterexample *ce, struct search *s, const struct partition *p, struct budget *b) {
-    *ce = (struct counterexample){0};
+    *ce = (struct counterexample){};
     struct shrink k = {.ce = ce, .search = s, .budget = b};
     find_prefix(ce, s, p, &k.scratch, b);
     find_window(&k);

@@ -202,7 +202,7 @@ static enum step_answer rule_step(void *context, uint32_t state, const struct hi
                                   struct error *e) {
     struct object *o = context;
     struct content c = content_of(o, state);
-    bool taken = o->rule->apply(o, op, &c, NULL);
+    bool taken = o->rule->apply(o, op, &c, nullptr);
     if (taken) *next = state_of(o, &c);
     free(c.values);
     return taken ? STEP_TAKEN : STEP_REFUSED;
@@ -239,11 +239,11 @@ static uint64_t object_bytes(void *context) {
 }
 
 struct object *object_make(const char *name, const struct model *model, const struct history *h) {
-    const struct rule *rule = NULL;
+    const struct rule *rule = nullptr;
     if (!model) model = model_find(name);
     for (size_t i = 0; i < sizeof rules / sizeof *rules; i++)
         if (strcmp(rules[i].name, name) == 0) rule = &rules[i];
-    if (!model && !rule) return NULL;
+    if (!model && !rule) return nullptr;
     struct object *o = xcalloc(1, sizeof *o);
     *o = (struct object){.h = h, .rule = rule, .model = model, .states = history_new()};
     o->steps = (struct step_model){.name = name,

@@ -190,9 +190,9 @@ static void move_returns(struct partition *p, const uint32_t *moved) {
 /* Translates the calls, which already have their positions. Drops those that say nothing, and renumbers the returns. */
 static bool partition_encode(struct partition *p, const struct model *m, const uint32_t *ops, struct budget *b,
                              uint32_t *bad_op, const char **why) {
-    struct room room = {0};
+    struct room room = {};
     uint64_t claimed_before = b->memory_bytes;
-    uint32_t kept = 0, common = UINT32_MAX, *moved = NULL;
+    uint32_t kept = 0, common = UINT32_MAX, *moved = nullptr;
     bool known = true;
     for (uint32_t i = 0; i < p->count; i++) {
         uint32_t later = ops[i + LOOK_AHEAD < p->count ? i + LOOK_AHEAD : i];
@@ -204,7 +204,7 @@ static bool partition_encode(struct partition *p, const struct model *m, const u
         c->returned = p->calls[i].returned;
         c->op = ops[i];
         c->optional = c->returned == NONE;
-        *why = NULL;
+        *why = nullptr;
         *bad_op = c->op;
         known = (p->steps || values_fit(p, c->op, b, &room)) && encode(p, m, c, why);
         if (!known) break;
@@ -276,7 +276,7 @@ void partition_read_instead(const struct partition *p, uint32_t c, uint32_t valu
 void partition_free(struct partition *p) {
     free(p->calls);
     free(p->returns);
-    *p = (struct partition){0};
+    *p = (struct partition){};
 }
 
 uint64_t partition_bytes(const struct partition *p) {

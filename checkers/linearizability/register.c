@@ -39,7 +39,7 @@ void registers_free(struct registers *r) {
     free(r->versions);
     free(r->chains);
     free(r->late);
-    *r = (struct registers){0};
+    *r = (struct registers){};
 }
 
 static void room_for(void **memory, uint32_t *capacity, uint32_t wanted, size_t size) {

@@ -119,7 +119,7 @@ static void rename_calls(const struct sources *s, struct partition *renamed) {
 static enum decision decide_named(struct search *search, const struct sources *s, struct budget *b) {
     uint64_t bytes = (uint64_t)s->p->count * (sizeof(struct call) + sizeof(uint32_t));
     if (!budget_claim(b, bytes)) return UNDECIDED;
-    struct partition renamed = {0};
+    struct partition renamed = {};
     partition_copy(s->p, &renamed);
     rename_calls(s, &renamed);
     enum decision decision = register_decide(search, &renamed, b);

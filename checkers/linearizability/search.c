@@ -65,11 +65,11 @@ static bool abandons_readers(const struct search *s, const struct call *call, ui
 /* For a growing counter, returns the smallest sum above the current one that a read returned. Otherwise, or if there is
  * none, returns NULL. The counter has never been that high, so all reads of that sum are unplaced. */
 static const struct ranked_index *next_sum_read(const struct search *s) {
-    if (s->sums_read_count == 0) return NULL;
+    if (s->sums_read_count == 0) return nullptr;
     const struct value_entry *state = &s->p->values->entries[s->state];
-    if (state->kind != VALUE_INT) return NULL;
+    if (state->kind != VALUE_INT) return nullptr;
     BISECT(uint32_t, at, 0, s->sums_read_count, s->sums_read[at].rank <= state->integer);
-    return at < s->sums_read_count ? &s->sums_read[at] : NULL;
+    return at < s->sums_read_count ? &s->sums_read[at] : nullptr;
 }
 
 /* Rule 9, for growing counters: do not jump over a sum that was read. The counter could never come back down, so that

@@ -13,7 +13,7 @@ void cache_free(struct cache *k) {
     free(k->store);
     free(k->table);
     free(k->groups);
-    *k = (struct cache){0};
+    *k = (struct cache){};
 }
 
 void cache_start(struct cache *k, uint32_t calls, uint32_t ok_words, const uint32_t *words_at,

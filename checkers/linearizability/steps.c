@@ -63,7 +63,7 @@ uint32_t steps_next(struct step_memo *m, const struct history *h, uint32_t state
         return NONE; /* not cached, since a later search with a new budget would take it for a refusal */
     }
     if (answer == STEP_REFUSED) next = NONE;
-    *map64_put(&m->next, key, NULL) = next;
+    *map64_put(&m->next, key, nullptr) = next;
     return next;
 }
 
@@ -208,7 +208,7 @@ void steps_explain(struct linearizability *l, uint32_t group) {
     const struct partition *p = &l->partition;
     const struct step_model *m = p->steps->model;
     struct phrase object = show_object(l, group);
-    struct buffer text = {0};
+    struct buffer text = {};
     uint32_t stuck_at = l->search->first_max;
     const struct call *stuck = &p->calls[p->returns[stuck_at]];
     result_set(l->out, VERDICT_INVALID, "%s: no order that %s allows includes %s", object.text, m->name,
@@ -253,8 +253,8 @@ void check_steps(const struct history *h, const struct step_model *m, const stru
     struct budget *b = &l.budget;
     struct step_memo memo = {.model = m, .initial = m->initial_state, .budget = b};
     struct history by = *h;
-    uint32_t *key = m->partition ? xmalloc_large(h->count * sizeof *key) : NULL;
-    l.order = o ? o->order : NULL;
+    uint32_t *key = m->partition ? xmalloc_large(h->count * sizeof *key) : nullptr;
+    l.order = o ? o->order : nullptr;
     l.partition.steps = l.part.steps = &memo;
     values_clear(&memo.values);
     if (m->initial && m->initial(m->context, b->deadline_ns, b->memory_bytes_max, &memo.initial, &memo.error)) {

@@ -39,7 +39,7 @@ void values_free(struct values *v) {
     map64_free(&v->integers);
     map64_free(&v->strings);
     map64_free(&v->lists);
-    *v = (struct values){0};
+    *v = (struct values){};
 }
 
 uint32_t values_copy(struct values *v, uint32_t id) {
@@ -233,7 +233,7 @@ void values_print(const struct values *v, const struct history *h, uint32_t id, 
 }
 
 struct phrase show_value_id(const struct values *v, const struct history *h, uint32_t id) {
-    struct buffer text = {0};
+    struct buffer text = {};
     values_print(v, h, id, &text);
     return show_buffer(&text);
 }

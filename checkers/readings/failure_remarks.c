@@ -16,7 +16,7 @@ static void count_failed_reads(const struct history *h, enum op_status status, s
     if (!count) return;
 
     struct failures failures;
-    struct buffer text = {0};
+    struct buffer text = {};
     failures_find(h, OP_READ, &failures);
     failures_print(&failures, status, count, &text);
     result_caveat(out, "%u read%s %s: %s", count, plural(count), status == OP_FAIL ? "failed" : "had no result",
@@ -65,7 +65,7 @@ static uint32_t find_failed_change(const struct history *h, const struct check_r
 
 /* Whether the counterexample has a read of a value that nobody wrote. That may be the key's initial value. */
 static bool reads_unwritten_value(const struct history *h, const struct check_result *r) {
-    struct map64 written = {0};
+    struct map64 written = {};
     collect_written(h, &written);
     bool found = false;
     for (uint32_t i = 0; i < r->ops_count && !found; i++) {

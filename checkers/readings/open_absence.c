@@ -4,12 +4,12 @@
 
 /* Returns the first read of a value that nobody wrote, or NONE if there is none or there are several such values. */
 static uint32_t read_of_unwritten(const struct history *h) {
-    struct map64 written = {0};
+    struct map64 written = {};
     uint32_t first = NONE;
     bool is_unique = true;
     collect_written(h, &written);
     for (uint32_t op = 0; op < h->count && h->overridden; op++) /* another question asks whether these were written */
-        if (value_is_scalar(h->overridden[op])) map64_put(&written, value_hash(h->overridden[op]), NULL);
+        if (value_is_scalar(h->overridden[op])) map64_put(&written, value_hash(h->overridden[op]), nullptr);
     for (uint32_t op = 0; op < h->count && is_unique; op++) {
         struct value v = h->result[op];
         if (!is_ok_read(h, op) || !value_is_scalar(v) || map64_get(&written, value_hash(v))) continue;
@@ -33,7 +33,7 @@ static bool marks_one_value(const struct history *h, const char *path, const cha
 }
 
 static void offer_flags(struct question *question, const struct history *h) {
-    struct paths p = {0};
+    struct paths p = {};
     for (uint32_t op = 0; op < sample_size(h); op++)
         if (is_ok_read(h, op)) paths_collect(&p, h, h->origin->ops[op].end_record, PATHS_UNUSED | PATHS_SCALAR);
     for (uint32_t i = 0; i < 2 * p.count; i++) {
@@ -60,7 +60,8 @@ void ask_about_absent_keys(struct inquiry *q) {
     if (!has_deletes && !(has_writes && inquiry_is_open(q))) return;
     uint32_t read = read_of_unwritten(h);
     if (read == NONE && !has_deletes) return; /* otherwise a flag and a made-up key would excuse any stale read */
-    const struct history *records = h->origin->ignores_fields && !inquiry_knows_outcome(q) ? inquiry_records(q) : NULL;
+    const struct history *records =
+        h->origin->ignores_fields && !inquiry_knows_outcome(q) ? inquiry_records(q) : nullptr;
     if (read == NONE && !records) return;
 
     struct question *question = question_ask(q, DOUBT_IF_CURED, xstrdup("no read returns null"));

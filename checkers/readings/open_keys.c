@@ -6,7 +6,7 @@
 
 /* Returns the path of the only other part of the object or pair that holds this one, or "". */
 static struct phrase sibling_of(const struct paths *parts, const char *path) {
-    const char *dot = strrchr(path, '.'), *other = NULL;
+    const char *dot = strrchr(path, '.'), *other = nullptr;
     for (uint32_t i = 0; dot && i < parts->count; i++) {
         size_t size = (size_t)(dot - path) + 1;
         if (strncmp(parts->all[i], path, size) != 0 || strchr(parts->all[i] + size, '.') ||
@@ -29,13 +29,13 @@ void ask_for_keys(struct inquiry *q) {
     enum doubt doubt = has_keys || origin->known_tool ? DOUBT_NEVER : DOUBT_IF_CURED;
     bool looks_inside = has_lists && !has_keys;
     if (inquiry_has_rule(q, RULE_KEY) || (!origin->ignores_fields && !looks_inside)) return;
-    const struct history *h = doubt || q->h->count <= REMARK_OPS_MAX ? inquiry_records(q) : NULL;
+    const struct history *h = doubt || q->h->count <= REMARK_OPS_MAX ? inquiry_records(q) : nullptr;
     if (!h) return;
 
     struct question *question = question_ask(
         q, doubt,
         xformat(has_keys ? "line %u may have a key of two parts" : "line %u has no \"key\"", origin->ops[0].line));
-    struct paths p = {0}, inside = {0};
+    struct paths p = {}, inside = {};
     question_confirm(question, "all operations are on one object", "key=none\n");
     paths_collect(&p, h, h->origin->ops[0].record, PATHS_UNUSED | PATHS_SCALAR | (looks_inside ? PATHS_INSIDE : 0));
     for (uint32_t op = 0; looks_inside && op < sample_size(h); op++)

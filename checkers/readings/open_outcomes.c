@@ -72,7 +72,7 @@ void ask_about_cas_answers(struct inquiry *q) {
     if (first == NONE || field_map_says(&q->h->origin->fields, RULE_OUTCOME, FIELD_NONE) ||
         inquiry_has_rule(q, RULE_FOUND) || records_failures(q->h, OP_CAS))
         return;
-    const struct history *h = is_flag || q->verdict != VERDICT_VALID ? inquiry_records(q) : NULL;
+    const struct history *h = is_flag || q->verdict != VERDICT_VALID ? inquiry_records(q) : nullptr;
     if (!h || h->origin->ops[first].end_record == NO_STRING) return;
 
     const struct op_origin *o = &h->origin->ops[first];
@@ -219,11 +219,11 @@ void ask_for_outcomes(struct inquiry *q) {
         may_doubt = !seen[q->h->f[op]] && !records_failures(q->h, q->h->f[op]);
         seen[q->h->f[op]] = true;
     }
-    const struct history *h = may_doubt || q->h->count <= REMARK_OPS_MAX ? inquiry_records(q) : NULL;
+    const struct history *h = may_doubt || q->h->count <= REMARK_OPS_MAX ? inquiry_records(q) : nullptr;
     if (!h) return;
 
-    struct suspects all = {0};
-    struct paths p = {0};
+    struct suspects all = {};
+    struct paths p = {};
     if (declined != NONE)
         offer_outcome(q, &all, h, show("%s.", name_in_file(h, declined).text).text, source_of_result(h, declined));
     if (has_errors) snprintf(p.all[p.count++], sizeof *p.all, "%.119s", error);

@@ -68,8 +68,8 @@ static void offer_durations(struct question *question, const struct history *h, 
 
 /* Offers each pair of unused fields that could be times. */
 static void offer_times(struct inquiry *q, struct question *question) {
-    const struct history *h = q->h->origin->ignores_fields ? inquiry_records(q) : NULL;
-    struct paths p = {0};
+    const struct history *h = q->h->origin->ignores_fields ? inquiry_records(q) : nullptr;
+    struct paths p = {};
     if (h && !h->untimed)
         snprintf(p.all[p.count++], sizeof *p.all, "%.119s", field_map_source(&h->origin->fields, RULE_TIME));
     for (uint32_t op = 0; h && op < sample_size(h); op++) {

@@ -57,7 +57,7 @@ static bool visit_words(void *context, struct bytes name, struct record_text par
     if (record_kind(part) != RECORD_SCALAR)
         record_each(part, visit_words, w);
     else if (!w->is_test || map64_get(&w->written, hash))
-        map64_put(w->is_test ? &w->matched : &w->written, hash, NULL);
+        map64_put(w->is_test ? &w->matched : &w->written, hash, nullptr);
     if (w->is_test && map64_get(&w->matched, hash) && record_word(part).size > w->longest)
         w->longest = record_word(part).size;
     return true;
@@ -67,8 +67,8 @@ static bool visit_words(void *context, struct bytes name, struct record_text par
  * the arguments if f is a read, and otherwise in the results. If that side lacks its values too, any of its unused
  * fields counts. A lone digit in a field that both sides have, such as "retries", is taken for chance. */
 static uint32_t count_shared_values(const struct history *h, uint16_t f, const char *path) {
-    struct words w = {0};
-    struct buffer text = {0};
+    struct words w = {};
+    struct buffer text = {};
     bool is_result = needs_result(h, f), is_common = false;
     for (uint32_t op = 0; op < sample_size(h); op++) {
         const struct op_origin *o = &h->origin->ops[op];
@@ -77,9 +77,9 @@ static uint32_t count_shared_values(const struct history *h, uint16_t f, const c
         text.size = 0;
         history_value_print(h, v, &text);
         visit_words(&w, bytes_str(""), (struct record_text){bytes_of(text.data, text.size)});
-        is_common |= field_at(h, o->end_record, path).raw.data != NULL;
+        is_common |= field_at(h, o->end_record, path).raw.data != nullptr;
 
-        struct paths p = {0};
+        struct paths p = {};
         uint32_t record = is_result ? o->record : o->end_record;
         bool may_lack = is_result ? needs_argument(h, h->f[op]) : !o->has_value || h->origin->ignores_fields;
         if (v.kind == VALUE_NIL && may_lack && op < SAMPLE_OPS / 10) paths_collect(&p, h, record, PATHS_UNUSED);
@@ -117,7 +117,7 @@ static uint32_t rank_values(struct paths *p, const struct history *h, uint16_t f
 
 /* Offers the unused fields of this kind of operation as its value. Returns whether one evidently holds values. */
 static bool offer_values(struct question *question, const struct history *h, uint32_t op) {
-    struct paths p = {0};
+    struct paths p = {};
     struct phrase f = name_in_file(h, op);
     bool is_result = needs_result(h, h->f[op]);
     for (uint32_t i = op; i < h->count && i - op < SAMPLE_OPS; i++)
@@ -136,7 +136,7 @@ static bool offer_values(struct question *question, const struct history *h, uin
 
 /* Offers the numbers that only the invocations of increments have. Returns whether there is one. */
 static bool offer_amounts(struct question *question, const struct history *h, uint32_t op) {
-    struct paths p = {0};
+    struct paths p = {};
     struct phrase f = name_in_file(h, op);
     paths_collect(&p, h, h->origin->ops[op].record, PATHS_UNUSED | PATHS_SCALAR);
     for (uint32_t i = 0; i < p.count; i++) {
@@ -159,12 +159,12 @@ static bool offer_amounts(struct question *question, const struct history *h, ui
 
 /* A cas may have its two values in two fields. Most files have the expected one first. */
 static void offer_pairs(struct question *question, const struct history *h, uint32_t op) {
-    struct paths p = {0};
+    struct paths p = {};
     uint32_t record = h->origin->ops[op].record;
     const char *value = source_of_argument(h, op);
     if (record_kind(field_at(h, record, value)) == RECORD_SCALAR)
         snprintf(p.all[p.count++], sizeof *p.all, "%.119s", value);
-    struct paths all = {0};
+    struct paths all = {};
     paths_collect(&all, h, record, PATHS_UNUSED | PATHS_INSIDE);
     for (uint32_t i = 0; i < all.count && p.count < PATHS_MAX; i++)
         if (record_kind(field_at(h, record, all.all[i])) != RECORD_LIST)
@@ -283,7 +283,7 @@ void ask_for_unfinished_values(struct inquiry *q) {
 }
 
 static bool contains(const struct history *h, struct value whole, const struct map64 *values) {
-    if (value_is_scalar(whole)) return map64_get(values, value_hash(whole)) != NULL;
+    if (value_is_scalar(whole)) return map64_get(values, value_hash(whole)) != nullptr;
     for (uint32_t i = 0; i < list_size(whole); i++)
         if (contains(h, h->pool[whole.first + i], values)) return true;
     return false;
@@ -294,7 +294,7 @@ static bool contains(const struct history *h, struct value whole, const struct m
 void ask_about_wrappers(struct inquiry *q) {
     const struct history *h = q->h;
     uint32_t first[2][2] = {{NONE, NONE}, {NONE, NONE}}; /* by "is a read" and "is a list" */
-    struct map64 scalars = {0};
+    struct map64 scalars = {};
     bool is_register = true;
     for (uint32_t op = h->count; op-- > 0 && is_register;) {
         bool is_read = h->f[op] == OP_READ;
@@ -302,7 +302,7 @@ void ask_about_wrappers(struct inquiry *q) {
         is_register = h->f[op] <= OP_CAS || h->f[op] == OP_DELETE;
         if (v.kind == VALUE_NIL || (!is_read && h->f[op] != OP_WRITE)) continue;
         first[is_read][v.kind == VALUE_LIST] = op;
-        if (value_is_scalar(v)) map64_put(&scalars, value_hash(v), NULL);
+        if (value_is_scalar(v)) map64_put(&scalars, value_hash(v), nullptr);
     }
     bool in_reads = first[1][1] != NONE, is_wrapped = false;
     uint32_t op = first[in_reads][1];
@@ -310,12 +310,12 @@ void ask_about_wrappers(struct inquiry *q) {
         for (uint32_t i = op; i < h->count && !is_wrapped; i++)
             is_wrapped = h->f[i] == h->f[op] && contains(h, in_reads ? h->result[i] : h->argument[i], &scalars);
     map64_free(&scalars);
-    const struct history *records = is_wrapped ? inquiry_records(q) : NULL;
+    const struct history *records = is_wrapped ? inquiry_records(q) : nullptr;
     if (!records || has_scoped_rule(records, op)) return;
 
     const struct op_origin *o = &records->origin->ops[op];
     struct phrase f = name_in_file(records, op);
-    struct paths p = {0};
+    struct paths p = {};
     paths_collect(&p, records, in_reads ? o->end_record : o->record, PATHS_INSIDE | PATHS_SCALAR);
     bool is_certain = q->verdict == VERDICT_INVALID &&
                       (!in_reads || list_size(h->result[op]) == 0 || h->pool[h->result[op].first].kind == VALUE_LIST);
@@ -336,7 +336,7 @@ void ask_about_amounts(struct inquiry *q) {
         if (h->f[op] != OP_ADD || h->argument[op].kind != VALUE_INT || !h->origin->ops[op].has_value) continue;
         const struct history *records =
             h->origin->ops[op].has_result && !field_map_says(&h->origin->fields, RULE_TOTAL, "value")
-                ? NULL
+                ? nullptr
                 : inquiry_records(q);
         if (!records || has_scoped_rule(records, op)) return;
         struct phrase f = name_in_file(records, op);

@@ -64,12 +64,12 @@ struct phrase show_pattern(const char *text) {
 }
 
 uint32_t count_field_values(const struct history *h, const char *path) {
-    struct map64 seen = {0};
+    struct map64 seen = {};
     bool everywhere = true;
     for (uint32_t op = 0; op < sample_size(h) && everywhere; op++) {
         struct record_text field = field_at(h, h->origin->ops[op].record, path);
         everywhere = record_kind(field) == RECORD_SCALAR;
-        if (everywhere) map64_put(&seen, hash_bytes(field.raw, 0), NULL);
+        if (everywhere) map64_put(&seen, hash_bytes(field.raw, 0), nullptr);
     }
     uint32_t count = everywhere ? (uint32_t)seen.count : 0;
     map64_free(&seen);

@@ -24,14 +24,14 @@ const struct history *inquiry_records(struct inquiry *q) {
     q->records = q->judge->load(q->judge->context, &q->h->origin->fields, true, &q->unreadable);
     if (q->records && (q->records->count != q->h->count || !q->records->origin)) {
         q->judge->drop(q->judge->context);
-        q->records = NULL;
+        q->records = nullptr;
         error_set(&q->unreadable, "it gives other operations the second time");
     }
     return q->records;
 }
 
 static void note_written(const struct history *h, struct value v, struct map64 *written) {
-    if (value_is_scalar(v)) map64_put(written, value_hash(v), NULL);
+    if (value_is_scalar(v)) map64_put(written, value_hash(v), nullptr);
     for (uint32_t i = 0; i < list_size(v); i++) note_written(h, h->pool[v.first + i], written);
 }
 
@@ -50,7 +50,7 @@ static bool was_written(const struct history *h, struct value v, const struct ma
 
 /* A cas that found such a value becomes a write, and any other operation that saw one counts as unknown. */
 static void forgive_unwritten(struct history *h) {
-    struct map64 written = {0};
+    struct map64 written = {};
     collect_written(h, &written);
     for (uint32_t op = 0; op < h->count; op++) {
         struct value v = h->argument[op];
@@ -86,12 +86,12 @@ static bool try_reading(struct search *s, const char *rules, bool forgives, enum
     *fields = s->q->h->origin->fields;
     for (const char *at = rules; *at && fits; at = strchr(at, '\n') + 1)
         fits = field_map_add(fields, show("%.*s", (int)strcspn(at, "\n"), at).text, &ignored) == 0;
-    struct history *h = fits ? judge->load(judge->context, fields, false, &ignored) : NULL;
+    struct history *h = fits ? judge->load(judge->context, fields, false, &ignored) : nullptr;
     free(fields);
     if (!h) return false;
 
     if (forgives) forgive_unwritten(h);
-    uint64_t left_ms = budget_left_as_options(&s->q->budget, NULL).deadline_ms;
+    uint64_t left_ms = budget_left_as_options(&s->q->budget, nullptr).deadline_ms;
     fits = judge->check(judge->context, s->has_no_verdict ? ADVICE_CHECK_MS : left_ms, verdict);
     judge->drop(judge->context);
     return fits;
@@ -99,7 +99,7 @@ static bool try_reading(struct search *s, const char *rules, bool forgives, enum
 
 static void try_chosen(struct search *s) {
     const struct inquiry *q = s->q;
-    struct buffer condition = {0}, rules = {0};
+    struct buffer condition = {}, rules = {};
     enum doubt weakest = DOUBT_ALWAYS;
     uint32_t involved = 0;
     bool forgives = false;
@@ -164,7 +164,7 @@ static void search_all(struct search *s) {
 
 struct phrase show_options(const char *rules) {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./=:,+@%";
-    struct buffer text = {0};
+    struct buffer text = {};
     for (const char *at = rules; *at; at++) {
         const char *quote = at[strspn(at, plain)] == '\n' ? "" : "'";
         buffer_printf(&text, "%s--field %s", at == rules ? "" : " ", quote);
@@ -187,13 +187,13 @@ static struct phrase show_remedy(const struct remedy *r) {
 
 /* Joins the texts of the questions, and adds the remedy that confirms their first readings. */
 static char *describe_questions(const struct inquiry *q, uint32_t involved, struct remedies *remedies) {
-    struct buffer text = {0}, condition = {0}, rules = {0};
+    struct buffer text = {}, condition = {}, rules = {};
     bool can_confirm = q->verdict != VERDICT_UNKNOWN;
     for (uint32_t i = 0; i < q->count; i++) {
         const struct question *question = &q->questions[i];
         if (!(involved >> i & 1)) continue;
         buffer_printf(&text, "%s%s", text.size ? ", and " : "", question->text);
-        can_confirm &= question->first.rules != NULL;
+        can_confirm &= question->first.rules != nullptr;
         if (!can_confirm) continue;
         buffer_printf(&condition, "%s%s", condition.size ? ", and " : "", question->first.condition);
         if (!strstr(buffer_text(&rules), question->first.rules)) buffer_printf(&rules, "%s", question->first.rules);
@@ -209,7 +209,7 @@ static char *describe_questions(const struct inquiry *q, uint32_t involved, stru
 }
 
 static void withhold(struct check_result *out, const char *why) {
-    struct buffer text = {0};
+    struct buffer text = {};
     if (out->explanation && out->verdict == VERDICT_INVALID) {
         buffer_printf(&text, "As harrow has read the file:\n%s", out->explanation);
         result_explain(out, &text);
@@ -236,7 +236,7 @@ static void conclude(struct search *s, struct check_result *out, struct remedies
                                               : show_remedy(first);
     remedies_free(remedies);
     remedies->has_open_question = true;
-    for (const struct remedies *r = &s->agreeing; r; r = r == &s->agreeing ? &s->found : NULL)
+    for (const struct remedies *r = &s->agreeing; r; r = r == &s->agreeing ? &s->found : nullptr)
         for (uint32_t i = 0; i < r->count; i++)
             remedy_add(remedies, r->all[i].condition, r->all[i].rules, r->all[i].verdict);
 

@@ -53,15 +53,15 @@ static uint64_t total_hash(const struct history *h, uint32_t op, int64_t total) 
 /* Whether the results are evidently totals: they are not all the same, the counter can reach each, and most increments
  * begin at 0 or where another one ended. */
 static bool look_like_totals(const struct history *h, bool returns_old) {
-    struct map64 ends = {0}, reach = {0};
-    struct step s, first = {0};
+    struct map64 ends = {}, reach = {};
+    struct step s, first = {};
     uint32_t count = 0, chained = 0;
     bool differ = false, in_reach = true;
     for (uint32_t op = 0; op < h->count; op++) {
         if (h->f[op] != OP_ADD || h->argument[op].kind != VALUE_INT) continue;
         int64_t amount = h->argument[op].integer;
-        *map64_put(&reach, h->key[op], NULL) += amount < 0 ? -(uint64_t)amount : (uint64_t)amount;
-        if (step_of(h, op, returns_old, &s)) map64_put(&ends, total_hash(h, op, s.after), NULL);
+        *map64_put(&reach, h->key[op], nullptr) += amount < 0 ? -(uint64_t)amount : (uint64_t)amount;
+        if (step_of(h, op, returns_old, &s)) map64_put(&ends, total_hash(h, op, s.after), nullptr);
     }
     for (uint32_t op = 0; op < h->count; op++) {
         if (!step_of(h, op, returns_old, &s)) continue;
@@ -106,7 +106,7 @@ void review_totals(const struct history *h, const struct check_options *o, struc
                    struct remedies *remedies) {
     uint32_t first = 0;
     bool is_counter = true;
-    while (first < h->count && !step_of(h, first, false, &(struct step){0})) first++;
+    while (first < h->count && !step_of(h, first, false, &(struct step){})) first++;
     if (first == h->count || !h->origin || (out->verdict != VERDICT_VALID && !out->not_exercised)) return;
     if (field_map_says(&h->origin->fields, RULE_TOTAL, FIELD_NONE)) {
         result_caveat(out, "the results of the increments were not checked");
@@ -119,7 +119,7 @@ void review_totals(const struct history *h, const struct check_options *o, struc
     for (uint32_t op = 0; op < h->count; op++) is_counter &= h->f[op] == OP_ADD || h->f[op] == OP_READ;
 
     struct budget b = budget_of(o);
-    struct check_result r[2] = {{0}};
+    struct check_result r[2] = {};
     bool returns_old = !look_like_totals(h, false) && look_like_totals(h, true);
     enum verdict best = VERDICT_INVALID;
     for (size_t i = 0; i < 2 && best != VERDICT_VALID; i++) {
@@ -132,7 +132,7 @@ void review_totals(const struct history *h, const struct check_options *o, struc
 
     if (out->not_exercised && best != VERDICT_UNKNOWN) { /* without reads, the totals are the evidence */
         out->not_exercised = out->lacks_input = false;
-        out->reason = NULL;
+        out->reason = nullptr;
         result_set_valid(out, all_successes(h), "%u operation%s", h->count, plural(h->count));
     }
     uint32_t line = h->origin->ops[first].end_line;

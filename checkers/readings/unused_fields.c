@@ -41,7 +41,8 @@ const char *source_of_result(const struct history *h, uint32_t op) {
     const struct field_map *m = &h->origin->fields;
     for (const struct field_rule *rule = m->rules; rule < m->rules + m->count; rule++) {
         if (rule->role != (o->has_result ? RULE_RESULT : RULE_VALUE) || !field_rule_is_path(rule)) continue;
-        if (o->end_record == NO_STRING ? !*rule->operation : field_at(h, o->end_record, rule->source).raw.data != NULL)
+        if (o->end_record == NO_STRING ? !*rule->operation
+                                       : field_at(h, o->end_record, rule->source).raw.data != nullptr)
             return rule->source;
     }
     return o->has_result ? "result" : "value";

@@ -32,7 +32,7 @@ const struct model_option exactly_once_option = {
 
 struct buffer *log_found(struct log *l, enum anomaly a, const uint32_t *ops, uint32_t count) {
     struct found *f = &l->found[a];
-    if (f->count++) return NULL;
+    if (f->count++) return nullptr;
     assert(count <= FOUND_OPS_MAX);
     for (uint32_t i = 0; i < count; i++) {
         if (ops[i] == NONE) continue;
@@ -62,8 +62,8 @@ static void judge(struct log *l) {
 
 /* The gravest anomaly with its reason, and the names of the others. */
 static bool report_found(struct log *l) {
-    struct buffer others = {0};
-    const struct found *gravest = NULL;
+    struct buffer others = {};
+    const struct found *gravest = nullptr;
     for (uint32_t a = 0; a < ANOMALIES; a++) {
         const struct found *f = &l->found[a];
         if (f->count == 0) continue;

@@ -140,7 +140,7 @@ void log_find_missing(struct log *l) {
 
 void log_compare_sends(struct log *l) {
     for (uint32_t i = 0; i < l->messages_count && !budget_spent(&l->budget); i++) {
-        const struct message *m = &l->messages[i], *before = m->before == NONE ? NULL : &l->messages[m->before];
+        const struct message *m = &l->messages[i], *before = m->before == NONE ? nullptr : &l->messages[m->before];
         if (!before || m->place == NONE || before->place == NONE || m->place > before->place) continue;
         enum anomaly kind = m->sender == before->sender ? INT_NONMONOTONIC_SEND : NONMONOTONIC_SEND;
         struct buffer *why = log_found(l, kind, OPS(before->sender, before->offset_op, m->sender, m->offset_op));

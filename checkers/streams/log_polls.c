@@ -122,8 +122,8 @@ static void keep_positions(struct polls *p, const struct consumer *c, struct val
     struct log *l = p->l;
     for (uint32_t i = 0; i < list_size(keys) && !budget_spent(&l->budget); i++) {
         uint32_t key = key_number(&l->keys, l->h->pool[keys.first + i]);
-        const uint64_t *number = key == NONE ? NULL : map64_get(&p->by_key, (uint64_t)p->consumer << 32 | key);
-        struct position *at = number ? &p->positions[*number] : NULL;
+        const uint64_t *number = key == NONE ? nullptr : map64_get(&p->by_key, (uint64_t)p->consumer << 32 | key);
+        struct position *at = number ? &p->positions[*number] : nullptr;
         if (at && at->now.assignments == c->assignments) at->now.assignments++;
         if (at && at->kept.assignments == c->assignments) at->kept.assignments++;
     }

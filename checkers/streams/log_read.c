@@ -220,7 +220,7 @@ void log_read_sends(struct log *l) {
 static void compare_with_sender(struct log *l, uint32_t message, uint32_t op) {
     const struct history *h = l->h;
     uint32_t sender = l->messages[message].sender;
-    const char *what = NULL;
+    const char *what = nullptr;
     enum anomaly a = GARBAGE_READ;
     if (sender == NONE) {
         what = "which nobody sent";

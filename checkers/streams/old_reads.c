@@ -88,7 +88,7 @@ static void judge_key(struct key_check *k, const uint32_t *ops, uint32_t count) 
  *| its revision, and so accepts the written value at any revision. */
 
 void check_old_reads(const struct history *h, const struct check_options *o, struct check_result *out) {
-    struct key_check k = {0};
+    struct key_check k = {};
     if (!key_check_start(&k, "old-reads", "read write", h, o, out) || !key_check_all(&k, judge_key, out)) return;
     result_set_valid(out, JUDGED(k.judged, "reads of old revisions"),
                      "%" PRIu64 " read%s of old revisions returned the values of those revisions", k.judged,

@@ -57,7 +57,7 @@ static bool keys_ascend(const struct history *h, struct value list, struct budge
 /* Returns the entry with this key in a list by key, or NULL. */
 static const struct value *entry_find(const struct history *h, struct value list, struct value key) {
     BISECT(uint32_t, at, 0, list_size(list), key_order(h, key_at(h, list, at), key) < 0);
-    return at < list_size(list) && key_order(h, key_at(h, list, at), key) == 0 ? &h->pool[list.first + at] : NULL;
+    return at < list_size(list) && key_order(h, key_at(h, list, at), key) == 0 ? &h->pool[list.first + at] : nullptr;
 }
 
 static struct row row_absent(struct value key) {

@@ -78,7 +78,7 @@ static void judge(struct watches *w) {
     if (!watches_stop(w)) watches_read_answers(w);
     if (!watches_stop(w)) watches_read_events(w);
     if (!watches_stop(w)) watches_read_lists(w);
-    uint32_t *ranks = watches_stop(w) ? NULL : memory_indexes(&w->memory, w->revisions_count);
+    uint32_t *ranks = watches_stop(w) ? nullptr : memory_indexes(&w->memory, w->revisions_count);
     if (ranks) watches_order(w, ranks);
     if (ranks && !watches_stop(w)) watches_sweep(w, ranks);
     if (ranks && !watches_stop(w)) watches_complete(w, ranks);
@@ -88,7 +88,7 @@ static void judge(struct watches *w) {
 }
 
 static void conclude_valid(struct watches *w) {
-    struct buffer lists = {0};
+    struct buffer lists = {};
     uint32_t agree = w->lists_count - w->lists_open;
     if (w->lists_count)
         buffer_printf(&lists, "; %u list%s agree%s with it", agree, plural(agree), agree == 1 ? "s" : "");

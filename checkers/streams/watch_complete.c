@@ -83,7 +83,7 @@ static uint32_t acknowledged_maker(const struct watches *w, int64_t number) {
 
 int64_t known_up_to(struct watches *w, const struct scope *s, int64_t from, int64_t wanted, uint32_t *ops) {
     int64_t reached = from - (from > INT64_MIN);
-    const struct answer *best = NULL;
+    const struct answer *best = nullptr;
     uint32_t i = 0, count = 0;
     while (reached < wanted && !budget_spent(&w->budget) && sort_answers(w)) {
         for (; i < w->watches_count && !budget_spent(&w->budget); i++) {
@@ -191,7 +191,7 @@ static void read_ranges(struct counting *c) {
     const struct watches *w = c->w;
     const struct history *h = w->h;
     struct span keys = {0, 0};
-    const struct scope *last = NULL;
+    const struct scope *last = nullptr;
     for (const struct answer *a = w->answers; a < w->answers + w->watches_count && !budget_spent(&c->w->budget); a++) {
         if (a->refused) continue;
         if (!last || last->kind != a->scope.kind || last->kind == SCOPE_RANGE || last->key.data != a->scope.key.data)
@@ -250,7 +250,7 @@ static void find_missing(struct counting *c, const struct range *range) {
         w->changes[change_find(w, revision, key_number(&w->keys, e.key))].last_seen = a.op;
     }
     for (uint32_t rank = range->revisions.begin; rank < range->revisions.end; rank++) {
-        const struct change *missing = NULL;
+        const struct change *missing = nullptr;
         bool partly = false;
         for (uint32_t i = w->revisions[c->ranks[rank]].first; i != NONE; i = w->changes[i].next) {
             uint32_t key = c->counts.rank_of_key[w->changes[i].key];

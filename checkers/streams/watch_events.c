@@ -119,7 +119,7 @@ static void read_event(struct watches *w, const struct answer *a, const struct e
     if (key == NONE || revision == NONE) return;
     uint32_t found = change_find(w, revision, key);
     const struct revision *r = &w->revisions[revision];
-    struct change *c = found == NONE ? NULL : &w->changes[found];
+    struct change *c = found == NONE ? nullptr : &w->changes[found];
     if (c && c->last_seen == a->op) {
         report_event(w, a, e, RULE_UNIQUE, " twice");
     } else if (c ? !history_value_equal(w->h, c->value, e->value)

@@ -53,7 +53,7 @@ static void judge_listed(struct watches *w, const struct list *list, const struc
     for (uint32_t i = 0; i < list->pairs.size && !w->decided && !budget_spent(&w->budget); i++) {
         const struct value *pair = &h->pool[h->pool[list->pairs.first + i].first];
         uint32_t key = key_number(&w->keys, pair[0]);
-        const struct revision *latest = keys[key].rank ? &w->revisions[ranks[keys[key].rank - 1]] : NULL;
+        const struct revision *latest = keys[key].rank ? &w->revisions[ranks[keys[key].rank - 1]] : nullptr;
         int64_t ttl_ms = latest ? ttl_ms_of(w, latest->op) : 0;
         if (ttl_ms <= 0 || !history_value_equal(h, h->argument[latest->op], pair[1])) continue;
         uint64_t since_ns = h->complete_ns[latest->op] > faults_end_ns ? h->complete_ns[latest->op] : faults_end_ns;
@@ -80,7 +80,7 @@ void watches_judge_leases(struct watches *w, const uint32_t *ranks) {
         const struct revision *r = &w->revisions[ranks[rank]];
         for (uint32_t c = r->first; c != NONE && !w->decided && !budget_spent(&w->budget); c = w->changes[c].next) {
             struct registered *key = &keys[w->changes[c].key];
-            const struct revision *before = key->rank ? &w->revisions[ranks[key->rank - 1]] : NULL;
+            const struct revision *before = key->rank ? &w->revisions[ranks[key->rank - 1]] : nullptr;
             bool all_known = before && (uint64_t)r->number - (uint64_t)before->number == rank + 1 - key->rank;
             if (all_known && r->op == NONE && !r->swept && w->changes[c].value.kind == VALUE_NIL)
                 judge_removal(w, key, before->op, &w->changes[c], witnesses[rank]);

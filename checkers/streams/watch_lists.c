@@ -86,7 +86,7 @@ static void report_inconsistent(struct listing *l, const struct list *list, uint
     uint32_t ops[WITNESSES_MAX + 2];
     memset(ops, 0xff, sizeof ops);
     (void)known_up_to(w, &list->scope, w->first_possible, list->revision, ops);
-    const struct change *c = l->latest[key] == NONE ? NULL : &w->changes[l->latest[key]];
+    const struct change *c = l->latest[key] == NONE ? nullptr : &w->changes[l->latest[key]];
     ops[WITNESSES_MAX] = c ? w->revisions[c->revision].op : NONE;
     ops[WITNESSES_MAX + 1] = list->op;
     begin_why(w, list, l->listed[key] != list->op ? "out" : "", key, listed);
@@ -115,7 +115,7 @@ static uint32_t find_missing(const struct listing *l, const struct list *list, s
 /* Is the entry [key, value] or [key, value, revision] the latest change of its key? */
 static bool is_latest(const struct listing *l, const struct list *list, uint32_t key, struct value entry) {
     const struct history *h = l->w->h;
-    const struct change *c = l->latest[key] == NONE ? NULL : &l->w->changes[l->latest[key]];
+    const struct change *c = l->latest[key] == NONE ? nullptr : &l->w->changes[l->latest[key]];
     int64_t changed;
     if (!c || c->value.kind == VALUE_NIL) return false;
     if (entry.size == 3 && history_integer(h, h->pool[entry.first + 2], &changed) &&

@@ -52,7 +52,7 @@ static bool is_made_by(struct watches *w, const struct revision *r, const struct
         if (&w->changes[c] == telling) continue;
         if (w->changes[c].value.kind == VALUE_NIL && may_sweep(w, maker, w->changes[c].key)) continue;
         uint32_t content = pair_find(&w->pairs, w->changes[c].key, w->changes[c].value);
-        const struct content *x = content == NONE ? NULL : &w->contents[content];
+        const struct content *x = content == NONE ? nullptr : &w->contents[content];
         if (x && (x->repeated || (x->first != NONE && w->candidates[x->first].op == maker))) continue;
         if (w->budget.state == BUDGET_LEFT) report_not_together(w, telling, &w->changes[c]);
         return false;
@@ -111,7 +111,7 @@ static void find_maker(struct watches *w, uint32_t revision, bool may_be_old, co
     while (c->value.kind == VALUE_NIL && c->next != NONE) c = &w->changes[c->next]; /* a write tells more */
     uint32_t content = pair_find(&w->pairs, c->key, c->value);
     if (w->budget.state != BUDGET_LEFT) return;
-    const struct content *x = content == NONE ? NULL : &w->contents[content];
+    const struct content *x = content == NONE ? nullptr : &w->contents[content];
     if (may_be_old && is_old(w, c, x, first)) {
         w->old_count++;
     } else if (x && x->repeated) {
@@ -140,9 +140,9 @@ static bool is_lower(const void *context, uint32_t a, uint32_t b) {
 }
 
 void watches_order(struct watches *w, uint32_t *ranks) {
-    const struct revision *latest = NULL; /* of those so far, the one whose operation began last */
+    const struct revision *latest = nullptr; /* of those so far, the one whose operation began last */
     if (!sort_numbers(ranks, w->revisions_count, is_lower, w->revisions, &w->budget)) return;
-    const struct revision *first = NULL;
+    const struct revision *first = nullptr;
     for (uint32_t i = 0; i < w->revisions_count && !first; i++)
         if (w->revisions[ranks[i]].op != NONE) first = &w->revisions[ranks[i]];
     w->first_possible = w->revisions_count && w->revisions[*ranks].number < 1 ? w->revisions[*ranks].number : 1;

@@ -39,7 +39,7 @@ static uint32_t place_after(const struct past *p, uint32_t key, int64_t revision
 
 /* Completes w->why with the latest change of the key. `ops` has the witnesses, and room for two more. */
 static void report(struct watches *w, enum watch_rule rule, uint32_t op, uint32_t latest, uint32_t *ops) {
-    const struct change *c = latest == NONE ? NULL : &w->changes[latest];
+    const struct change *c = latest == NONE ? nullptr : &w->changes[latest];
     ops[WITNESSES_MAX] = !c ? NONE : c->watch != NONE ? c->watch : w->revisions[c->revision].op;
     ops[WITNESSES_MAX + 1] = op;
     if (c)
@@ -54,7 +54,7 @@ static void judge_event(struct past *p, uint32_t op, const struct event *e) {
     uint32_t key = key_number(&w->keys, e->key), latest, ops[WITNESSES_MAX + 2];
     int64_t before = e->revision - (e->revision > INT64_MIN);
     (void)place_after(p, key, before, &latest);
-    const struct change *c = latest == NONE ? NULL : &w->changes[latest];
+    const struct change *c = latest == NONE ? nullptr : &w->changes[latest];
     bool existed = c && c->value.kind != VALUE_NIL;
     bool wrong_created = e->created.kind != VALUE_NIL && history_value_is(w->h, e->created, "true") == existed;
     bool wrong_previous = e->previous.kind != VALUE_NIL &&

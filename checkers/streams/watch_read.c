@@ -65,9 +65,9 @@ static const char *result_read(const struct history *h, struct answer *a) {
     struct value first = h->pool[result.first], second = h->pool[result.first + 1];
     a->refused = history_value_is(h, first, "compacted");
     a->has_compacted = a->refused && history_integer(h, second, &a->compacted);
-    if (a->refused) return NULL;
+    if (a->refused) return nullptr;
     a->events = second;
-    return history_integer(h, first, &a->upto) && (second.kind == VALUE_LIST || second.kind == VALUE_NIL) ? NULL
+    return history_integer(h, first, &a->upto) && (second.kind == VALUE_LIST || second.kind == VALUE_NIL) ? nullptr
                                                                                                           : wrong;
 }
 
@@ -107,12 +107,12 @@ static const char *answer_read(struct watches *w, struct answer *a, const struct
                       "of one stream (--model watch:streams=yes)",
                       a->op, last->op);
     }
-    return NULL;
+    return nullptr;
 }
 
 void watches_read_answers(struct watches *w) {
     const struct history *h = w->h;
-    struct map64 by_process = {0};
+    struct map64 by_process = {};
     uint64_t claimed = 0, count = 0;
     for (uint32_t op = 0; op < h->count; op++) count += w->roles[h->f[op]] == ROLE_WATCH;
     w->answers = memory_take(&w->memory, count, sizeof *w->answers);
@@ -123,7 +123,7 @@ void watches_read_answers(struct watches *w) {
         if (!last) break;
         struct answer *a = &w->answers[w->watches_count];
         *a = (struct answer){.op = op, .before = NONE};
-        const char *wrong = answer_read(w, a, fresh ? NULL : &w->answers[*last]);
+        const char *wrong = answer_read(w, a, fresh ? nullptr : &w->answers[*last]);
         if (wrong) watches_unfit(w, op, wrong);
         *last = w->watches_count++;
     }
@@ -216,7 +216,7 @@ uint32_t change_find(const struct watches *w, uint32_t revision, uint32_t key) {
     uint32_t first = w->revisions[revision].first;
     if (first == NONE || w->changes[first].key == key) return first;
     const uint64_t *change =
-        w->changes[first].next == NONE ? NULL : map64_get(&w->by_key, (uint64_t)revision << 32 | key);
+        w->changes[first].next == NONE ? nullptr : map64_get(&w->by_key, (uint64_t)revision << 32 | key);
     return change ? (uint32_t)*change : NONE;
 }
 
@@ -230,7 +230,7 @@ uint32_t change_add(struct watches *w, uint32_t revision, uint32_t key, struct v
         r->first = number;
     } else {
         uint64_t place = (uint64_t)revision << 32 | key;
-        uint64_t *change = map_put(&w->by_key, place, NULL, &w->budget, &w->key_bytes);
+        uint64_t *change = map_put(&w->by_key, place, nullptr, &w->budget, &w->key_bytes);
         if (!change) return NONE;
         *change = number;
         c.next = w->changes[r->first].next;
@@ -330,7 +330,7 @@ void watches_read(struct watches *w) {
         if (role != ROLE_PUT && is_sweep(w, op)) note_sweep(w, op);
         if (h->status[op] == OP_OK)
             read_acknowledged(w, op);
-        else if (!changes_visit(w, op, add_candidate, NULL))
+        else if (!changes_visit(w, op, add_candidate, nullptr))
             watches_unfit(w, op, "has an argument that is not understood");
     }
 }

@@ -97,7 +97,7 @@ static uint32_t find_behind(const struct watchers *w) {
  *| harrow compares the watchers only with each other, and not with what was written. */
 
 void check_watchers(const struct history *h, const struct check_options *o, struct check_result *out) {
-    struct watchers w = {.values = NULL};
+    struct watchers w = {.values = nullptr};
     if (!key_check_start(&w.k, "watchers", "write watch final-watch", h, o, out)) return;
     judge(&w);
     uint32_t behind = w.k.budget.state == BUDGET_LEFT ? find_behind(&w) : NONE, count = (uint32_t)w.by_process.count;

@@ -22,7 +22,7 @@ static uint32_t version_in(const struct atomic_reads *a, const struct micro *m, 
 
 static void set_fractured(const struct tables *t, const uint32_t *txns, uint32_t count, const char *why,
                           struct check_result *out) {
-    struct buffer text = {0};
+    struct buffer text = {};
     buffer_printf(&text, "fractured-read:\n");
     transactions_name(t, txns, count, &text, out);
     result_conclusion(out, why);
@@ -82,13 +82,13 @@ static void set_cyclic(const struct tables *t, const uint32_t *component, struct
 
 static bool older_versions_form_a_cycle(struct atomic_reads *a) {
     struct tables t = *a->t;
-    struct graph g = {0};
-    struct components c = {0};
+    struct graph g = {};
+    struct components c = {};
     const struct view w = {.g = &g, .kinds = 1u << EDGE_WW | 1u << EDGE_WR};
     t.next_memory = (struct memory){.budget = t.budget};
     tables_order(&t, &a->older);
     bool cycle = t.budget->state == BUDGET_LEFT && graph_make(&g, &t) && components_allocate(&c, &w, false, t.budget) &&
-                 components_find(&c, &w, NULL, 0, t.budget) && c.count;
+                 components_find(&c, &w, nullptr, 0, t.budget) && c.count;
     if (cycle) set_cyclic(&t, c.of, a->out);
     memory_free(&c.memory);
     memory_free(&g.memory);

@@ -157,6 +157,6 @@ static void judge_bank(const void *what, const struct history *h, const struct c
 
 void check_bank(const struct history *h, const struct check_options *o, struct check_result *out) {
     bool balances = is_bank_of_balances(h), all = balances && reads_ask_for_all(h);
-    const struct evidence e = {.check = judge_bank, .what = balances ? &all : NULL, .words = KEEP_ALL};
+    const struct evidence e = {.check = judge_bank, .what = balances ? &all : nullptr, .words = KEEP_ALL};
     check_transactions_answered(h, &e, o, out);
 }

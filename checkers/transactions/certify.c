@@ -134,16 +134,16 @@ static void order_by_commit(struct tables *t, const uint32_t *position) {
 enum decision certify_snapshots(struct tables *t, const struct graph *g, enum order order) {
     struct view w = {.g = g, .kinds = KINDS_ALL, .order = order, .snapshots = true};
     struct components c;
-    struct graph total = {0};
+    struct graph total = {};
     enum decision d = UNDECIDED;
     const struct tables inferred = *t; /* with an order of versions that is put aside */
     t->next_memory = (struct memory){.budget = t->budget};
-    if (components_allocate(&c, &w, false, t->budget) && components_find(&c, &w, NULL, 0, t->budget))
+    if (components_allocate(&c, &w, false, t->budget) && components_find(&c, &w, nullptr, 0, t->budget))
         order_by_commit(t, c.position + g->nodes);
     memory_free(&c.memory);
     if (t->budget->state == BUDGET_LEFT && graph_make(&total, t)) {
         w.g = &total;
-        if (components_allocate(&c, &w, false, t->budget) && components_find(&c, &w, NULL, 0, t->budget))
+        if (components_allocate(&c, &w, false, t->budget) && components_find(&c, &w, nullptr, 0, t->budget))
             d = c.count ? UNDECIDED : DECIDED_VALID;
         memory_free(&c.memory);
     }

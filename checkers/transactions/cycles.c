@@ -348,7 +348,7 @@ bool cycles_find(const struct graph *g, enum order order, struct findings *f) {
     struct view w = {.g = g, .kinds = KINDS_ALL, .order = order};
     struct components top;
     struct budget *b = g->t->budget;
-    bool done = components_allocate(&top, &w, false, b) && components_find(&top, &w, NULL, 0, b);
+    bool done = components_allocate(&top, &w, false, b) && components_find(&top, &w, nullptr, 0, b);
     if (done && top.count) {
         struct finder s = {.g = g, .f = f, .budget = b, .memory = {.budget = b}};
         done = name_cycles(&s, &top, order);

@@ -194,10 +194,10 @@ static void describe_without_cycle(struct description *s, uint32_t anomaly, cons
         [G1A] = {"T1 read ", ", which T2 wrote, and T2 failed"},
         [DIRTY_UPDATE] = {"T1 wrote on top of ", ", which T2 wrote, and T2 failed"},
         [G1B] = {"T1 read the state after ", ", but T2, which wrote that value, later wrote the key again"},
-        [INCOMPATIBLE_ORDER] = {"neither of the two lists is a prefix of the other", NULL},
+        [INCOMPATIBLE_ORDER] = {"neither of the two lists is a prefix of the other", nullptr},
         [FUTURE_READ] = {"T1 read ", " before it wrote that itself"},
         [INTERNAL] = {"T1 read ", ", which contradicts its own earlier reads and writes"},
-        [LOST_UPDATE] = {"T1 and T2 read the same version, and both overwrote it", NULL},
+        [LOST_UPDATE] = {"T1 and T2 read the same version, and both overwrote it", nullptr},
     };
     assert(anomaly < CYCLES_FIRST);
     buffer_printf(&s->text, "Key %s: ", show_table_key(s->t, s->t->micros[f->micro].key).text);

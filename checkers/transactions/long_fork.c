@@ -107,7 +107,7 @@ static void judge_long_fork(const void *what, const struct history *h, const str
     if (!history_trusted(h, out)) return;
     struct budget budget = budget_of(o);
     struct tables t;
-    struct findings found = {0};
+    struct findings found = {};
     const uint32_t wrong = 1u << GARBAGE_READ | 1u << G1A;
     struct pairs updates = {.budget = &budget};
     bool read = tables_read(&t, h, TRANSACTIONS_RW_REGISTER, true, &budget) && written_once(&t) &&

@@ -16,7 +16,7 @@ struct slot {
 };
 
 static uint32_t text_id(struct registers *r, const struct history *h, struct value v) {
-    struct buffer text = {0};
+    struct buffer text = {};
     history_value_print(h, v, &text);
     uint32_t id = history_intern_bytes(r->texts, bytes_of(text.data, text.size));
     buffer_free(&text);
@@ -33,7 +33,7 @@ static struct slot *slot_find(const struct buffer *state, uint32_t key) {
     struct slot *slots = slots_of(state, &count);
     for (size_t i = 0; i < count; i++)
         if (slots[i].key == key) return &slots[i];
-    return NULL;
+    return nullptr;
 }
 
 static void slot_set(struct buffer *state, struct slot s) {
@@ -90,7 +90,7 @@ static enum micro_end transaction(struct registers *r, const struct history *h, 
 static enum step_answer step(void *context, uint32_t state, const struct history *h, uint32_t op, uint32_t *next,
                              struct error *e) {
     struct registers *r = context;
-    struct buffer slots = {0};
+    struct buffer slots = {};
     uint32_t at;
     load(r, state, &slots);
     enum micro_end end = transaction(r, h, op, &slots, &at);
@@ -103,7 +103,7 @@ static enum step_answer step(void *context, uint32_t state, const struct history
 
 static void print_state(void *context, uint32_t state, struct buffer *out) {
     struct registers *r = context;
-    struct buffer slots = {0};
+    struct buffer slots = {};
     size_t count;
     load(r, state, &slots);
     const struct slot *s = slots_of(&slots, &count);
@@ -118,7 +118,7 @@ static void print_state(void *context, uint32_t state, struct buffer *out) {
 /* Of the read that does not see what is there. */
 static void print_refusal(void *context, uint32_t state, const struct history *h, uint32_t op, struct buffer *out) {
     struct registers *r = context;
-    struct buffer slots = {0};
+    struct buffer slots = {};
     uint32_t at;
     load(r, state, &slots);
     if (transaction(r, h, op, &slots, &at) == MICRO_REFUSED) {

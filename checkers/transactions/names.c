@@ -209,11 +209,11 @@ static const char *const aliases[][2] = {
 };
 
 const char *consistency_name(size_t i) {
-    return i < NAMES ? models[i].name : i < NAMES + OTHERS ? others[i - NAMES].name : NULL;
+    return i < NAMES ? models[i].name : i < NAMES + OTHERS ? others[i - NAMES].name : nullptr;
 }
 
 const char *consistency_doc(size_t i) {
-    return i < NAMES ? models[i].doc : i < NAMES + OTHERS ? others[i - NAMES].doc : NULL;
+    return i < NAMES ? models[i].doc : i < NAMES + OTHERS ? others[i - NAMES].doc : nullptr;
 }
 
 const char *consistency_canonical(const char *name) {
@@ -226,7 +226,7 @@ const char *consistency_canonical(const char *name) {
 }
 
 bool consistency_known(const char *name) {
-    return consistency_canonical(name) != NULL;
+    return consistency_canonical(name) != nullptr;
 }
 
 static uint32_t strictness_of(const char *name) {
@@ -277,7 +277,7 @@ bool consistency_forbids_write_skew(const char *name) {
 const struct other_model *other_model_find(const char *name) {
     for (size_t i = 0; i < OTHERS; i++)
         if (strcmp(others[i].name, name) == 0) return &others[i];
-    return NULL;
+    return nullptr;
 }
 
 uint32_t consistency_find(const char *name) {
@@ -381,5 +381,5 @@ void findings_free(struct findings *f) {
         free(f->of[a].cycle);
         free(f->of[a].kinds);
     }
-    *f = (struct findings){0};
+    *f = (struct findings){};
 }

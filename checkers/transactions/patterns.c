@@ -81,7 +81,7 @@ struct row {
 static bool parse_number(struct bytes text, struct instant *t) {
     uint32_t digits = 0, decimals = 0;
     size_t at = 0;
-    *t = (struct instant){0};
+    *t = (struct instant){};
     for (; at < text.size && text.data[at] >= '0' && text.data[at] <= '9'; at++) {
         if (++digits > WHOLE_DIGITS_MAX) return false;
         t->whole = 10 * t->whole + (text.data[at] - '0');
@@ -198,7 +198,7 @@ static struct row *find_value(const struct rows *rows, int64_t value) {
     uint64_t guess = rows->count ? (uint64_t)value - (uint64_t)rows->all[0].value : 0;
     if (guess < rows->count && rows->all[guess].value == value) return &rows->all[guess];
     BISECT(uint32_t, at, 0, rows->count, rows->all[at].value < value);
-    return at < rows->count && rows->all[at].value == value ? &rows->all[at] : NULL;
+    return at < rows->count && rows->all[at].value == value ? &rows->all[at] : nullptr;
 }
 
 static void report_conflict(struct key_check *k, uint32_t op, const struct row *row, const char *what, uint32_t other) {
@@ -375,18 +375,18 @@ static void report_reversed(struct reverse *r, uint32_t read, const struct write
 static const struct write *latest_seen(struct reverse *r, uint32_t i) {
     const struct history *h = r->k->h;
     struct value v = h->result[r->t.ops[i]];
-    const struct write *latest = NULL;
+    const struct write *latest = nullptr;
     for (uint32_t n = 0; n < v.size && key_continues(r->k); n++) {
         struct value element = h->pool[v.first + n];
         if (!value_is_scalar(element)) {
             key_unfit(r->k, r->t.ops[i], "returned elements that are neither numbers nor strings");
-            return NULL;
+            return nullptr;
         }
         uint32_t id = element_find(&r->values, element);
-        struct write *w = id != NONE ? &r->writes[id] : NULL;
+        struct write *w = id != NONE ? &r->writes[id] : nullptr;
         if (!w || w->invoked > r->t.returned[i]) {
             report_unwritten(r, r->t.ops[i], element);
-            return NULL;
+            return nullptr;
         }
         w->seen_by = i;
         if (!latest || w->invoked > latest->invoked) latest = w;

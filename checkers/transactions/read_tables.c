@@ -272,7 +272,7 @@ static uint32_t first_after(const struct tables *t, uint32_t txn) {
 }
 
 static void order_in_time(struct tables *t) {
-    struct map64 latest = {0};
+    struct map64 latest = {};
     for (uint32_t txn = 0; txn < t->count; txn++) {
         t->next_in_process[txn] = NONE;
         t->after[txn] = t->status[txn] == OP_OK ? first_after(t, txn) : t->count;

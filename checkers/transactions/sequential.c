@@ -158,14 +158,14 @@ static bool place_writer(struct merge *s, uint32_t from, uint32_t window) {
 /* Counts the transactions in or out. `txns` is NULL for all. */
 static void count_all(struct merge *s, const uint32_t *txns, uint32_t count, bool in) {
     const struct tables *t = s->t;
-    struct map64 latest = {0}; /* by process: its last ok transaction + 1 */
+    struct map64 latest = {}; /* by process: its last ok transaction + 1 */
     s->ready_count = s->ok_left = 0;
     for (uint32_t n = 0; n < count; n++) {
         uint32_t txn = txns ? txns[n] : n;
         if (t->status[txn] == OP_FAIL || (t->status[txn] == OP_INFO && t->h->f[txn] == OP_READ)) continue;
         for (uint32_t i = t->first[txn]; i < t->first[txn + 1]; i++)
             count_micro(s, txn, &t->micros[i], in ? 1 : (uint32_t)-1);
-        uint64_t *before = map64_put(&latest, t->h->process[txn], NULL);
+        uint64_t *before = map64_put(&latest, t->h->process[txn], nullptr);
         s->child[txn] = NONE;
         if (*before) {
             s->sibling[txn] = s->child[*before - 1];
@@ -190,7 +190,7 @@ static bool is_new(struct merge *s, struct map64 *seen, uint64_t *claimed_bytes)
 
 static enum decision search(struct merge *s, const uint32_t *txns, uint32_t count, uint32_t window, uint64_t effort) {
     struct budget *b = s->t->budget;
-    struct map64 seen = {0};
+    struct map64 seen = {};
     uint64_t claimed_bytes = 0, last_step = s->steps + effort * count;
     bool forward = true;
     s->restricted = false;
@@ -222,8 +222,8 @@ static bool merge_start(struct merge *s, struct tables *t) {
                         .sibling = memory_take(&t->memory, t->count, sizeof *s->sibling),
                         .ready = memory_take(&t->memory, t->count, sizeof *s->ready),
                         .order = memory_take(&t->memory, t->count, sizeof *s->order)};
-    struct values values = {0};
-    struct map64 numbers = {0};
+    struct values values = {};
+    struct map64 numbers = {};
     uint64_t claimed_bytes = 0;
     values_clear(&values);
     for (uint32_t i = 0; i < micros && !budget_spent(t->budget); i++) {
@@ -231,7 +231,7 @@ static bool merge_start(struct merge *s, struct tables *t) {
         if (!budget_claim_up_to(t->budget, &claimed_bytes, map64_bytes(&numbers, 1) + values_bytes(&values))) break;
         m->version = (s->current[m->key] = m->key) & VERSION_NONE;
         if (m->value.kind == VALUE_NIL) continue;
-        uint64_t *cell = map64_put(&numbers, (uint64_t)m->key << 32 | values_intern(&values, t->h, m->value), NULL);
+        uint64_t *cell = map64_put(&numbers, (uint64_t)m->key << 32 | values_intern(&values, t->h, m->value), nullptr);
         if (!*cell) *cell = cells++;
         m->version = *cell & VERSION_NONE;
     }
@@ -243,7 +243,7 @@ static bool merge_start(struct merge *s, struct tables *t) {
 
 static void set_no_order(const struct tables *t, const uint32_t *txns, uint32_t count, struct check_result *out) {
     uint32_t *ops = xmalloc(((size_t)count + 1) * sizeof *ops), named = 0;
-    struct buffer text = {0};
+    struct buffer text = {};
     for (uint32_t n = 0; n < count; n++)
         if (t->status[txns ? txns[n] : n] != OP_FAIL) ops[named++] = txns ? txns[n] : n;
     result_set(out, VERDICT_INVALID, "not sequential: no order that keeps the order of each client explains all reads");
@@ -268,8 +268,8 @@ static uint32_t first_writer(const struct tables *t, uint32_t cell) {
 /* Sets an invalid result if an ok transaction reads a value that nobody wrote, or only failed transactions. */
 static bool finds_garbage(struct merge *s, struct check_result *out) {
     const struct tables *t = s->t;
-    struct findings f = {0};
-    count_all(s, NULL, t->count, true);
+    struct findings f = {};
+    count_all(s, nullptr, t->count, true);
     for (uint32_t txn = 0; txn < t->count && !f.seen; txn++) {
         for (uint32_t i = t->first[txn]; i < t->first[txn + 1] && !f.seen; i++) {
             const struct micro *m = &t->micros[i];
@@ -278,7 +278,7 @@ static bool finds_garbage(struct merge *s, struct check_result *out) {
             findings_note(&f, failed == NONE ? GARBAGE_READ : G1A, txn, failed, i, m->value);
         }
     }
-    count_all(s, NULL, t->count, false);
+    count_all(s, nullptr, t->count, false);
     if (f.seen) findings_refute(t, &f, f.seen, "sequential", out);
     return f.seen != 0;
 }
@@ -311,9 +311,9 @@ static enum decision decide(struct merge *s, const struct groups *keys, struct c
             return DECIDED_INVALID;
         }
         for (size_t i = 0; d == UNDECIDED && i < sizeof windows / sizeof *windows; i++)
-            d = search(s, NULL, t->count, windows[i], effort);
+            d = search(s, nullptr, t->count, windows[i], effort);
     }
-    if (d == DECIDED_INVALID) set_no_order(t, NULL, t->count, out);
+    if (d == DECIDED_INVALID) set_no_order(t, nullptr, t->count, out);
     return d;
 }
 
@@ -326,7 +326,7 @@ static enum decision decide(struct merge *s, const struct groups *keys, struct c
 
 void sequential_judge(struct tables *t, struct check_result *out) {
     struct merge s;
-    struct groups keys = {0};
+    struct groups keys = {};
     bool plain = !has_function(t->h, OP_TXN);
     if (!merge_start(&s, t) || (plain && !groups_make(&keys, t->h, t->budget))) {
         tables_unknown(t, out);

@@ -51,7 +51,7 @@ static bool collect(struct sessions *s) {
     const struct tables *t = s->t;
     s->paired = memory_zeros(&s->t->memory, (uint64_t)t->count + 1, 1);
     if (!s->paired) return false;
-    struct map64 latest = {0}; /* process and key -> touch */
+    struct map64 latest = {}; /* process and key -> touch */
     for (uint32_t txn = 0; txn < t->count && !budget_spent(t->budget); txn++) {
         if (!t->happened[txn]) continue;
         for (uint32_t i = t->first[txn]; i < t->first[txn + 1]; i++) {
@@ -183,7 +183,7 @@ static void report_relation(const struct tables *t, const struct relate *r, stru
 static void set_broken(const struct sessions *s, struct check_result *out) {
     const struct tables *t = s->t;
     uint32_t *ops = xmalloc((2 * (size_t)s->cycle_length + 1) * sizeof *ops), count = 0, relations = 0;
-    struct buffer names = {0}, text = {0};
+    struct buffer names = {}, text = {};
     uint32_t version = s->all[s->cycle[0]].to;
     struct phrase key =
         show_value(t->h, t->key_table.values[version < t->keys ? version : t->micros[t->written[version]].key]);
@@ -253,7 +253,7 @@ static void judge_sessions(const void *what, const struct history *h, const stru
     bool lists = workload == TRANSACTIONS_LIST_APPEND, guessed;
     struct budget budget = budget_of(o);
     struct tables t;
-    struct findings f = {0};
+    struct findings f = {};
     struct sessions s = {.t = &t};
     struct pairs updates = {.budget = &budget};
     const uint32_t wrong =

@@ -73,7 +73,7 @@ static void print_anomalies(uint32_t anomalies, struct buffer *out) {
 /* Sets an invalid result. Only the `forbidden` anomalies are its reasons, and `conclusion` follows from them. */
 static void refute(const struct tables *t, const struct findings *f, uint32_t forbidden, const char *name,
                    const char *conclusion, struct check_result *out) {
-    struct buffer line = {0};
+    struct buffer line = {};
     print_anomalies(forbidden, &line);
     buffer_printf(&line, ": %s", conclusion);
     if (f->seen & ~forbidden) buffer_printf(&line, "; also found, but not a reason against %s: ", name);
@@ -93,7 +93,7 @@ void tables_unknown(const struct tables *t, struct check_result *out) {
 
 static void set_invalid(const struct tables *t, const struct findings *f, uint32_t model, uint32_t ruled_out,
                         struct check_result *out) {
-    struct buffer bounds = {0};
+    struct buffer bounds = {};
     for (uint32_t a = 0; a < ANOMALIES_END; a++)
         if ((f->seen >> a & 1) && (consistency_ruled_out(1u << a, t->workload) >> model & 1))
             out->violations |= 1u << a;
@@ -105,7 +105,7 @@ static void set_invalid(const struct tables *t, const struct findings *f, uint32
 /* Every order was tried, so no single cycle is to blame: it takes all transactions. */
 static void set_no_order(const struct tables *t, const char *name, struct check_result *out) {
     uint32_t *ops = xmalloc(((size_t)t->count + 1) * sizeof *ops), count = 0;
-    struct buffer text = {0};
+    struct buffer text = {};
     for (uint32_t txn = 0; txn < t->count; txn++)
         if (t->happened[txn]) ops[count++] = txn;
     result_mark_table(out, &text);
@@ -121,7 +121,7 @@ static void set_no_order(const struct tables *t, const char *name, struct check_
 
 static void set_valid(const struct tables *t, const struct findings *f, const char *name, uint32_t ruled_out,
                       struct check_result *out) {
-    struct buffer more = {0};
+    struct buffer more = {};
     uint32_t happened = 0;
     for (uint32_t txn = 0; txn < t->count; txn++) happened += t->happened[txn];
     if (ruled_out) {
@@ -192,7 +192,7 @@ static void conclude_other(struct tables *t, const struct graph *g, struct findi
     } else if (!m->stronger) {
         set_valid(t, f, m->name, consistency_ruled_out(f->seen, t->workload), out);
     } else {
-        struct check_result proof = {0};
+        struct check_result proof = {};
         conclude(t, g, f, m->stronger, guessed, &proof);
         if (proof.verdict == VERDICT_VALID) {
             result_set_valid(out, all_successes(t->h), "%s follows from %s", m->name, proof.detail);
@@ -212,7 +212,7 @@ static void judge_by_graph(struct tables *t, struct findings *f, const char *nam
     uint32_t model = consistency_find(!other ? name : other->stronger ? other->stronger : "read-committed");
     bool snapshots = consistency_needs_serial(model) || consistency_needs_snapshots(model);
     enum order order = consistency_order(model);
-    struct graph g = {0};
+    struct graph g = {};
     if (done && t->workload == TRANSACTIONS_RW_REGISTER) done = rw_register_order(t, order, snapshots, updates);
     pairs_free(updates);
     if (done && graph_make(&g, t)) {
@@ -238,7 +238,7 @@ static void judge_causal(const struct tables *t, const struct findings *f, const
 
 static void judge_tables(struct tables *t, const char *name, struct check_result *out) {
     bool lists = t->workload == TRANSACTIONS_LIST_APPEND, guessed = true;
-    struct findings f = {0};
+    struct findings f = {};
     struct pairs updates = {.budget = t->budget};
     bool done = lists ? list_append_order(t, &f, &guessed) : rw_register_reads(t, &f, &updates);
     if (done && !f.seen && witness_find(t, ORDER_REALTIME) == DECIDED_VALID) {

@@ -151,7 +151,7 @@ static void push_edge(struct schedule *s, uint32_t first, uint32_t second, bool 
 
 /* Takes edges back, up to the latest blamed one that was a free choice, and returns that. NULL: there is none. */
 static const struct added_edge *take_back(struct schedule *s) {
-    const struct added_edge *choice = NULL;
+    const struct added_edge *choice = nullptr;
     while (!choice && s->edges_count) {
         const struct added_edge *e = &s->edges[--s->edges_count];
         s->last_edge[e->first] = e->sibling;

@@ -101,20 +101,21 @@ static bool has_long_list(const struct survey *s) {
 /* Prints the names of the lists of objects, and returns a survey of the longest, or NULL. */
 static struct survey *survey_list(const struct survey *outer, struct history_file *file, enum history_format format,
                                   struct buffer *asked, FILE *out) {
-    const struct surveyed_field *longest = NULL;
+    const struct surveyed_field *longest = nullptr;
     uint32_t lists = 0;
     for (const struct surveyed_field *f = outer->fields; f < outer->fields + outer->count; f++) {
         if (!f->objects) continue;
         fprintf(out, "%s %s (%u)", lists++ ? "," : "\nThe file has lists of records:", f->path, f->objects);
         if (!longest || f->objects > longest->objects) longest = f;
     }
-    if (!longest) return NULL;
+    if (!longest) return nullptr;
     fprintf(out, ".\n--field events names those with the events; * matches any name. The fields below are in %s.\n",
             longest->path);
 
-    struct field_map rules = {0};
+    struct field_map rules = {};
     char *rule = xformat("events=%s", longest->path);
-    struct survey *inner = field_map_add(&rules, rule, &(struct error){""}) ? NULL : survey_file(file, format, &rules);
+    struct survey *inner =
+        field_map_add(&rules, rule, &(struct error){""}) ? nullptr : survey_file(file, format, &rules);
     buffer_printf(asked, "%s\n", inner && lists == 1 ? rule : "events=" FIELD_BLANK);
     free(rule);
     return inner;
@@ -141,14 +142,14 @@ static void print_blanks(const struct cli *c, const struct survey *s, const stru
 
 void print_field_form(const struct cli *c, const harrow_history *h, FILE *out) {
     enum history_format format = FORMAT_GUESS;
-    struct field_map rules = {0};
+    struct field_map rules = {};
     if (c->given[OPTION_FORMAT] && !history_format_find(c->given[OPTION_FORMAT], &format)) return;
     for (size_t i = 0; i < c->fields_count; i++)
         if (field_map_add(&rules, c->fields[i], &(struct error){""})) return;
-    struct survey *outer = survey_file(library_file(h), format, &rules), *inner = NULL;
+    struct survey *outer = survey_file(library_file(h), format, &rules), *inner = nullptr;
     if (!outer) return;
 
-    struct buffer asked = {0};
+    struct buffer asked = {};
     if (!field_map_has(&rules, RULE_EVENTS) && outer->has_unknown_types &&
         (outer->records <= c->arguments_count || has_long_list(outer)))
         inner = survey_list(outer, library_file(h), format, &asked, out);

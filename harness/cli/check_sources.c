@@ -62,7 +62,7 @@ void print_source_lines(const struct cli *c, harrow_history *handle, const harro
 
 /* Quotes the path for a shell, and keeps it from looking like an option. */
 static void add_file(struct buffer *text, const char *path) {
-    struct buffer quoted = {0};
+    struct buffer quoted = {};
     run_add_option(&quoted, "", path);
     const char *word = buffer_text(&quoted);
     buffer_printf(text, " %s%s", path[0] == '-' && path[1] ? "./" : "", word + strspn(word, " "));
@@ -82,7 +82,7 @@ char *command_with(const struct cli *c, const char *rules) {
                 {OPTION_MAP, "--map"},
                 {OPTION_TO, "--to"},
                 {OPTION_OUTPUT, "--output"}};
-    struct buffer text = {0};
+    struct buffer text = {};
     buffer_printf(&text, "harrow %s", c->command->name);
     for (size_t i = 0; i < c->arguments_count; i++) add_file(&text, c->arguments[i]);
     for (size_t i = 0; i < sizeof kept / sizeof *kept; i++)
@@ -134,7 +134,7 @@ void add_sources_json(const struct cli *c, harrow_history *h, const harrow_resul
 
     const struct remedies *remedies = library_remedies(r);
     for (const struct remedy *remedy = remedies->all; remedy < remedies->all + remedies->count; remedy++) {
-        char *command = *remedy->rules ? command_with(c, remedy->rules) : NULL;
+        char *command = *remedy->rules ? command_with(c, remedy->rules) : nullptr;
         json_array_append_new(readings, json_pack("{s:o, s:s, s:o}", "if", json_text(remedy->condition), "verdict",
                                                   verdict_name(remedy->verdict), "command", json_text(command)));
         free(command);

@@ -105,7 +105,7 @@ static void run_all_probes(struct probe_result *results) {
 
     network->tried = true;
     if (network_make(&n, &(struct network_options){.endpoints = 2}, &network->why)) return;
-    struct net_switch *s = network_switch(&n, &(struct switch_options){0}, &capture->why);
+    struct net_switch *s = network_switch(&n, &(struct switch_options){}, &capture->why);
     if (s) (void)send_through_switch(&n, &capture->why);
     if (s) switch_free(s);
     capture->tried = true;
@@ -113,7 +113,7 @@ static void run_all_probes(struct probe_result *results) {
 }
 
 static void probe_in_child(struct probe_result *results) {
-    fflush(NULL); /* otherwise the child would print buffered output again */
+    fflush(nullptr); /* otherwise the child would print buffered output again */
     pid_t pid = fork();
     if (pid == 0) {
         struct error e;
@@ -121,7 +121,7 @@ static void probe_in_child(struct probe_result *results) {
         run_all_probes(results);
         _exit(0);
     }
-    if (pid > 0) waitpid(pid, NULL, 0);
+    if (pid > 0) waitpid(pid, nullptr, 0);
 }
 
 static bool can_use_realtime_priority(void) {
@@ -134,7 +134,7 @@ static bool can_use_realtime_priority(void) {
 /* Returns the value of a sysctl, or -1 if the kernel does not have it. */
 static long sysctl_value(const char *path) {
     char *text = file_read_text(path);
-    long value = *text ? strtol(text, NULL, 10) : -1;
+    long value = *text ? strtol(text, nullptr, 10) : -1;
     free(text);
     return value;
 }
@@ -147,14 +147,14 @@ static void check_user_namespaces(struct doctor *d) {
     const char *fix = max == 0          ? "sysctl user.max_user_namespaces=10000"
                       : cloned == 0     ? "sysctl kernel.unprivileged_userns_clone=1"
                       : restricted == 1 ? "sysctl kernel.apparmor_restrict_unprivileged_userns=0"
-                                        : NULL;
+                                        : nullptr;
     report_need(d, "userns", "user namespaces: let ordinary users run the local world", fix);
 }
 
 static bool report_probe(struct doctor *d, const struct mechanism *m, const struct probe_result *r) {
     char fix[2 * sizeof r->why.text] = "not tested, because something above is missing; fix that first";
     if (r->tried) snprintf(fix, sizeof fix, "%s%s%s", r->why.text, m->fix ? "; " : "", m->fix ? m->fix : "");
-    return report_need(d, m->what, m->use, r->tried && !*r->why.text ? NULL : fix);
+    return report_need(d, m->what, m->use, r->tried && !*r->why.text ? nullptr : fix);
 }
 
 static void check_targets(struct doctor *d) {
@@ -164,7 +164,7 @@ static void check_targets(struct doctor *d) {
         const char *name = json_text_at(t, "name"), *missing = json_string_at(t, "missing");
         struct error why;
         if (!missing && install_try_program(target_of(name)->install, &why)) missing = why.text;
-        json_t *program = missing ? NULL : target_program(target_of(name));
+        json_t *program = missing ? nullptr : target_program(target_of(name));
         report_need(d, name, program ? program_text(program).text : json_text_at(t, "doc"), missing);
         if (program) json_object_set_new(json_array_get(d->array, json_array_size(d->array) - 1), "program", program);
     }
@@ -175,14 +175,14 @@ static void check_limits(struct doctor *d) {
     struct error why;
     bool low = resources_are_low(&why);
     report_feature(d, "limits", low ? "low" : "ok", "hard limits on open files, processes and memory that nodes need",
-                   low ? why.text : NULL);
+                   low ? why.text : nullptr);
 }
 
 /* Returns whether the features that every local run needs are available. */
 static bool check_local_world(struct doctor *d) {
     const char *why = namespaces_unavailable();
     report_need(d, "local", "local world: real processes in namespaces",
-                why ? text_printf("%s. Until then, node programs run unconfined and in real time", why) : NULL);
+                why ? text_printf("%s. Until then, node programs run unconfined and in real time", why) : nullptr);
     check_user_namespaces(d);
     struct probe_result *results = shared_calloc(MECHANISMS * sizeof *results);
     bool enough = true;
@@ -192,7 +192,7 @@ static bool check_local_world(struct doctor *d) {
     munmap(results, MECHANISMS * sizeof *results);
     const char *fix = "run harrow as root or set `ulimit -r 1`; otherwise, frames can be late on a busy machine";
     report_need(d, "realtime", "real-time priority (SCHED_FIFO) for the switch, so that it forwards frames on time",
-                can_use_realtime_priority() ? NULL : fix);
+                can_use_realtime_priority() ? nullptr : fix);
     check_targets(d);
     return enough;
 }
@@ -203,7 +203,7 @@ static void check_gnuplot(struct doctor *d) {
     bool found = in && fscanf(in, "%127[^\n]", line) == 1;
     if (in) pclose(in);
     report_need(d, "gnuplot", found ? line : "reports will not contain plots",
-                found ? NULL : "apt-get install gnuplot-nox");
+                found ? nullptr : "apt-get install gnuplot-nox");
 }
 
 static void report_simulator(struct doctor *d) {
@@ -214,7 +214,7 @@ static void report_simulator(struct doctor *d) {
         string_append(text, sizeof text, "%s%s", separator, fault_kinds[kind].name);
         separator = ", ";
     }
-    report_need(d, "sim", text, NULL);
+    report_need(d, "sim", text, nullptr);
 }
 
 /* The first run creates the missing folders. */
@@ -226,12 +226,12 @@ static void check_output_folder(struct doctor *d, const struct cli *c) {
         report_feature(d, "store", "broken", text_printf("cannot write to %s: %s", path, strerror(errno)),
                        "choose another directory with --out DIR");
     else
-        report_need(d, "store", text_printf("%s is writable", path), NULL);
+        report_need(d, "store", text_printf("%s is writable", path), nullptr);
     if (statvfs(folder, &fs) == 0) {
         uint64_t free_bytes = (uint64_t)fs.f_bavail * fs.f_frsize;
         bool low = free_bytes < LOW_DISK_SPACE_BYTES;
         report_feature(d, "disk", low ? "low" : "ok", text_printf("%lu MiB free", free_bytes >> 20),
-                       low ? "free some disk space, or choose another directory with --out DIR" : NULL);
+                       low ? "free some disk space, or choose another directory with --out DIR" : nullptr);
     }
 }
 
@@ -243,7 +243,7 @@ static bool check_host(struct doctor *d, const struct host_list *hosts, uint32_t
     d->host = hosts->host[host].name;
     progress_show("asking the hosts");
     json_t *rows = host_examine(hosts, host, &e);
-    bool enough = report_need(d, "host", d->host, rows ? NULL : e.text);
+    bool enough = report_need(d, "host", d->host, rows ? nullptr : e.text);
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const char *what, *state, *detail;
         json_t *fix;
@@ -260,7 +260,7 @@ static bool check_host(struct doctor *d, const struct host_list *hosts, uint32_t
 
 int command_doctor(struct cli *c) {
     struct error e;
-    struct host_list *hosts = NULL;
+    struct host_list *hosts = nullptr;
     const char *names = c->given[OPTION_HOSTS], *connect = c->given[OPTION_CONNECT];
     if (connect && !names) error_set(&e, "--connect needs --hosts");
     if (names) hosts = host_list_parse(names, connect, &e);
@@ -269,17 +269,17 @@ int command_doctor(struct cli *c) {
     struct doctor d = {.array = json_array()};
     char machine[256];
     cli_machine(machine, sizeof machine);
-    report_need(&d, "harrow", HARROW_VERSION, NULL);
-    report_need(&d, "build", harrow_build, NULL);
-    report_need(&d, "machine", machine, NULL);
-    report_need(&d, "lua", LUA_RELEASE, NULL);
-    report_need(&d, "sqlite", sqlite3_libversion(), NULL);
+    report_need(&d, "harrow", HARROW_VERSION, nullptr);
+    report_need(&d, "build", harrow_build, nullptr);
+    report_need(&d, "machine", machine, nullptr);
+    report_need(&d, "lua", LUA_RELEASE, nullptr);
+    report_need(&d, "sqlite", sqlite3_libversion(), nullptr);
     check_gnuplot(&d);
     check_output_folder(&d, c);
     report_need(&d, "terminal",
                 isatty(STDOUT_FILENO) ? "output goes to a terminal: colours and progress are shown"
                                       : "output does not go to a terminal: plain text without colours",
-                NULL);
+                nullptr);
     report_simulator(&d);
     check_limits(&d);
     bool local = check_local_world(&d);

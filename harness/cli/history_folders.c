@@ -27,7 +27,7 @@ static char *find_history_in(const char *folder) {
         if (access(path, F_OK) == 0 && !is_folder(path)) return path;
         free(path);
     }
-    return history_is_etcd_report(folder) ? xstrdup(folder) : NULL;
+    return history_is_etcd_report(folder) ? xstrdup(folder) : nullptr;
 }
 
 /* Returns the path that the link or text file `latest` in this folder stands for, or NULL. */
@@ -36,7 +36,7 @@ static char *find_latest(const char *folder) {
     if (is_folder(link)) return link;
     char *name = file_read_text(link);
     name[strcspn(name, "\r\n")] = 0;
-    char *path = *name ? join_path(folder, name) : NULL;
+    char *path = *name ? join_path(folder, name) : nullptr;
     free(link);
     free(name);
     return path;
@@ -51,14 +51,14 @@ static int compare_run_names(const char *a, const char *b) {
 
 /* Returns the history of the run whose name sorts last. Jepsen names runs by their time. */
 static char *find_newest_history(const char *folder, int depth, bool by_latest) {
-    struct dirent **entries = NULL;
-    int count = scandir(folder, &entries, NULL, versionsort);
-    char *best = NULL;
+    struct dirent **entries = nullptr;
+    int count = scandir(folder, &entries, nullptr, versionsort);
+    char *best = nullptr;
     for (int i = 0; i < count; i++) {
         const char *name = entries[i]->d_name;
         bool is_link = strcmp(name, "latest") == 0 || strcmp(name, "current") == 0;
-        char *path = *name == '.' || (is_link && !by_latest) ? NULL : join_path(folder, name);
-        char *found = path && is_folder(path) ? find_history_below(path, depth + 1, by_latest) : NULL;
+        char *path = *name == '.' || (is_link && !by_latest) ? nullptr : join_path(folder, name);
+        char *found = path && is_folder(path) ? find_history_below(path, depth + 1, by_latest) : nullptr;
         free(path);
         free(entries[i]);
         bool newer = found && (!best || compare_run_names(found, best) >= 0);
@@ -72,7 +72,7 @@ static char *find_newest_history(const char *folder, int depth, bool by_latest) 
 static char *find_history_below(const char *folder, int depth, bool by_latest) {
     char *found = find_history_in(folder);
     if (found || depth == SEARCH_DEPTH_MAX) return found;
-    char *latest = by_latest ? find_latest(folder) : NULL;
+    char *latest = by_latest ? find_latest(folder) : nullptr;
     if (latest && is_folder(latest)) found = find_history_below(latest, depth + 1, true);
     free(latest);
     return found ? found : find_newest_history(folder, depth, by_latest);
@@ -92,7 +92,7 @@ char *find_history(const char *folder) {
 }
 
 void note_choice_of_file(const char *folder, const char *file, struct history *h) {
-    char *newest = find_history_below(folder, 0, false), *real = realpath(file, NULL);
+    char *newest = find_history_below(folder, 0, false), *real = realpath(file, nullptr);
     if (is_of_aborted_run(file))
         history_caveat(h, "the run has only a jepsen.log, so it may have been aborted");
     else if (newest && real && strcmp(newest, file) != 0 && compare_run_names(newest, real) > 0)

@@ -30,7 +30,7 @@ static int count_lines(const char *path, uint64_t *count) {
 }
 
 static int parse_concurrency(const char *text, uint64_t *count) {
-    const char *end = NULL;
+    const char *end = nullptr;
     return parse_u64(text, UINT32_MAX, count, &end) || !*count || (*end && strcmp(end, "n") != 0) ? -1 : 0;
 }
 
@@ -54,7 +54,7 @@ static bool ends_in_backslash(const char *text) {
 static int add_variable(const char *text, uint64_t *unused) {
     size_t size = strcspn(text, "=");
     const char *value = text[size] ? text + size + 1 : getenv(text);
-    const char *why = NULL;
+    const char *why = nullptr;
     if (!third_party_is_setting_name(text, size))
         why = "a name has only letters, digits and underscores, and begins with no digit";
     else if (!value)
@@ -73,7 +73,7 @@ static int add_variable(const char *text, uint64_t *unused) {
 const struct option_row maelstrom_options[] = {
 #define FLAG(name, becomes, workloads, ...) [FLAG_##name] = {__VA_ARGS__},
 #include "harness/cli/maelstrom.def"
-    [FLAGS] = {0},
+    [FLAGS] = {},
 };
 
 static const struct {
@@ -102,7 +102,7 @@ static uint64_t count_nodes(const struct cli *c) {
 
 /* Maelstrom accepts a partition of one node, which does nothing. */
 static char *possible_faults(const struct cli *c) {
-    const char *all = c->given[FLAG_NEMESIS], *at = count_nodes(c) == 1 ? strstr(all, "partition") : NULL;
+    const char *all = c->given[FLAG_NEMESIS], *at = count_nodes(c) == 1 ? strstr(all, "partition") : nullptr;
     if (!at || !strchr(",", at[strlen("partition")])) return xstrdup(all);
     puts("note     --nemesis partition is ignored: one node cannot be partitioned");
     return xformat("%.*snone%s", (int)(at - all), all, at + strlen("partition"));
@@ -146,7 +146,7 @@ static const char *program_of(const struct cli *c) {
 }
 
 static void add_target(const struct cli *c, struct words *w) {
-    struct buffer spec = {0};
+    struct buffer spec = {};
     buffer_printf(&spec, "%s", program_of(c));
     if (c->given[FLAG_NODE_COUNT]) buffer_printf(&spec, ":first_id=0");
     if (c->number[FLAG_LATENCY]) buffer_printf(&spec, ":client_latency=0");
@@ -164,7 +164,7 @@ static void add_target(const struct cli *c, struct words *w) {
 
 /* Prints the command, runs it, and frees its words. */
 static int print_and_run(struct words *w) {
-    struct buffer line = {0};
+    struct buffer line = {};
     int options = 2 + w->count % 2; /* the index of the first one */
     for (int i = 0; i < options; i++) buffer_printf(&line, "%s%s", i ? " " : "", w->word[i]);
     for (int i = options; i < w->count; i += 2) run_add_option(&line, w->word[i], w->word[i + 1]);

@@ -14,7 +14,7 @@
 #define LABEL "         "    /* as wide as "verdict  " */
 
 int cli_fail(int status, const struct cli *c, const struct error *e) {
-    const char *name = c && c->command ? c->command->name : NULL;
+    const char *name = c && c->command ? c->command->name : nullptr;
     fprintf(stderr, "harrow%s%s: %s%s\n", name ? " " : "", name ? name : "",
             status == EXIT_INTERNAL ? "internal error: " : "", e->text);
     return status;
@@ -72,7 +72,7 @@ bool cli_cuts_results(const struct cli *c) {
 
 void cli_print_text(const struct cli *c, const char *printer, json_t *result) {
     FILE *out = cli_out(c);
-    json_t *columns = screen_columns(out) == SIZE_MAX ? NULL : json_integer((json_int_t)screen_columns(out));
+    json_t *columns = screen_columns(out) == SIZE_MAX ? nullptr : json_integer((json_int_t)screen_columns(out));
     json_t *call = json_pack("{s:s+, s:O, s:b, s:b, s:o*}", "printer", "harness.cli.", printer, "result", result,
                              "brief", cli_is_brief(c), "verbose", c->verbose, "columns", columns);
     print_indented(out, render_text("terminal.print", call), "");
@@ -175,7 +175,7 @@ static void print_main_checks(const struct cli *c, const struct run_result *r) {
     FILE *out = cli_out(c);
     bool is_valid = r->verdict == VERDICT_VALID;
     int width = longest_name(r->checks, r->checks_count);
-    struct buffer names = {0};
+    struct buffer names = {};
     for (const struct check_result *k = r->checks; k < r->checks + r->checks_count; k++) {
         bool has_row = is_valid ? !cli_is_brief(c) || k->caveats || k->weakened : k->verdict != VERDICT_VALID;
         if (!has_row) {
@@ -218,7 +218,7 @@ static void print_run_checks(const struct cli *c, const struct run_result *r) {
 
 void print_failures(FILE *out, const struct failures *f, enum op_status status, uint64_t total) {
     if (total == 0) return;
-    struct buffer text = {0};
+    struct buffer text = {};
     failures_explain(f, status, total, &text);
     print_fitted(out, "    %s: %s\n", status == OP_FAIL ? "failed" : "unknown outcome", (const char *)text.data);
     buffer_free(&text);
@@ -235,7 +235,7 @@ void print_lost_files(FILE *out, const json_t *files, size_t limit) {
 }
 
 void findings_print(FILE *out, const json_t *findings) {
-    struct buffer text = {0};
+    struct buffer text = {};
     findings_describe(findings, &text);
     print_indented(out, (const char *)text.data, "");
     buffer_free(&text);
@@ -252,7 +252,7 @@ void print_why(const struct cli *c, const char *label, const struct check_result
     char cause[CAUSE_BYTES] = "";
     if (deciding) cause_of_check(deciding, cause);
     const char *title = story->title ? story->title : cause_title(cause);
-    struct buffer text = {0};
+    struct buffer text = {};
     if (title) buffer_printf(&text, "%s: ", title);
     if (deciding && story->reason && cli_cuts_results(c))
         buffer_printf(&text, "%s%s: %s", location_prefix(deciding).text, deciding->name, story->reason);
@@ -323,9 +323,9 @@ void print_result(const struct cli *c, const struct run_result *r, const struct 
 }
 
 void print_result_json(const struct run_result *r, const struct run_options *o, const struct repeats *repeats) {
-    struct buffer json = {0};
+    struct buffer json = {};
     run_result_json(r, o, &json);
-    json_t *root = json_loadb((const char *)json.data, json.size, JSON_ALLOW_NUL, NULL);
+    json_t *root = json_loadb((const char *)json.data, json.size, JSON_ALLOW_NUL, nullptr);
     if (repeats) json_object_set_new(root, "repeats", repeats_json(repeats));
     char *text = shorten_json_numbers(json_dumps(root, JSON_INDENT(2)));
     puts(text);

@@ -23,7 +23,7 @@ struct splitter {
 };
 
 struct bytes section_bytes(Elf_Scn *section) {
-    const Elf_Data *data = elf_rawdata(section, NULL);
+    const Elf_Data *data = elf_rawdata(section, nullptr);
     return data && data->d_buf ? bytes_of(data->d_buf, data->d_size) : bytes_of("", 0);
 }
 
@@ -31,12 +31,12 @@ static const char *section_name(Elf *elf, Elf_Scn *section) {
     GElf_Shdr header;
     size_t names;
     bool is_known = gelf_getshdr(section, &header) && elf_getshdrstrndx(elf, &names) == 0;
-    const char *name = is_known ? elf_strptr(elf, names, header.sh_name) : NULL;
+    const char *name = is_known ? elf_strptr(elf, names, header.sh_name) : nullptr;
     return name ? name : "";
 }
 
 Elf_Scn *section_named(Elf *elf, const char *name) {
-    Elf_Scn *section = elf_nextscn(elf, NULL);
+    Elf_Scn *section = elf_nextscn(elf, nullptr);
     while (section && strcmp(section_name(elf, section), name) != 0) section = elf_nextscn(elf, section);
     return section;
 }
@@ -60,12 +60,12 @@ static size_t first_row(const struct elf_program *p, uint64_t address) {
 
 struct source_line program_line_at(const struct elf_program *p, uint64_t address) {
     size_t i = first_row(p, address);
-    return i < p->rows_count && p->rows[i].address <= address ? p->rows[i].source : (struct source_line){0};
+    return i < p->rows_count && p->rows[i].address <= address ? p->rows[i].source : (struct source_line){};
 }
 
 /* Returns the rest of the section of code, or of data, that has the address. Sets *offset to its place in the file. */
 static struct bytes bytes_from(Elf *elf, uint64_t address, bool is_code, uint64_t *offset) {
-    for (Elf_Scn *section = NULL; (section = elf_nextscn(elf, section));) {
+    for (Elf_Scn *section = nullptr; (section = elf_nextscn(elf, section));) {
         GElf_Shdr h;
         if (!gelf_getshdr(section, &h) || !h.sh_addr || address - h.sh_addr >= h.sh_size) continue;
         if (!(h.sh_flags & SHF_EXECINSTR) == is_code || strstr(section_name(elf, section), "plt")) continue;
@@ -97,12 +97,12 @@ static struct step describe_step(const struct splitter *s) {
 
 static struct step *step_at(const struct splitter *s, uint64_t address) {
     BISECT(size_t, i, 0, s->count, s->steps[i].address < address);
-    return i < s->count && s->steps[i].address == address ? &s->steps[i] : NULL;
+    return i < s->count && s->steps[i].address == address ? &s->steps[i] : nullptr;
 }
 
 /* A table ends at the first entry that is not an instruction of the function. */
 static void follow_table(const struct splitter *s, const struct step *user) {
-    struct bytes table = bytes_from(s->program.elf, user->table, false, &(uint64_t){0});
+    struct bytes table = bytes_from(s->program.elf, user->table, false, &(uint64_t){});
     for (struct reader r = {table.data, table.size};;) {
         uint64_t entry = user->has_offsets ? user->table + (uint64_t)(int32_t)read_u32(&r) : read_u64(&r);
         struct step *step = step_at(s, entry);
@@ -159,7 +159,7 @@ static bool decode(struct splitter *s, const struct elf_function *f, struct byte
 
 static const struct elf_function *function_at(const struct elf_program *p, uint64_t start) {
     BISECT(size_t, i, 0, p->functions_count, p->functions[i].start < start);
-    return i < p->functions_count && p->functions[i].start == start ? &p->functions[i] : NULL;
+    return i < p->functions_count && p->functions[i].start == start ? &p->functions[i] : nullptr;
 }
 
 /* Returns whether the first call in the steps is one that the compiler has added. */
@@ -184,12 +184,12 @@ static struct source_line first_own_line(const struct splitter *s, const struct 
     const struct elf_program *p = &s->program;
     for (size_t i = first_row(p, f->start); i < p->rows_count && p->rows[i].address < f->end; i++)
         if (is_own_line(s, p->rows[i].source)) return p->rows[i].source;
-    return (struct source_line){0};
+    return (struct source_line){};
 }
 
 /* A cold piece often begins with inlined code, such as a destructor. So it takes the first line of its function. */
 static struct source_line definition_of(const struct splitter *s, const struct elf_function *f) {
-    const struct elf_function *whole = f->split_from ? function_at(&s->program, f->split_from) : NULL;
+    const struct elf_function *whole = f->split_from ? function_at(&s->program, f->split_from) : nullptr;
     struct source_line line = first_own_line(s, whole ? whole : f);
     return whole && !line.line ? first_own_line(s, f) : line;
 }
@@ -197,7 +197,7 @@ static struct source_line definition_of(const struct splitter *s, const struct e
 /* Leaves out the lines that were inlined from the code of others. Returns how many it has added. */
 static uint16_t add_lines(const struct splitter *s, uint64_t start, uint64_t end) {
     const struct elf_program *p = &s->program;
-    struct source_line last = {0};
+    struct source_line last = {};
     uint16_t count = 0;
     for (size_t i = first_row(p, start); i < p->rows_count && p->rows[i].address < end && count < UINT16_MAX; i++) {
         struct source_line line = p->rows[i].source;
@@ -235,16 +235,16 @@ static void add_blocks(struct splitter *s, const struct elf_function *f) {
 /* A function may begin with inlined code. So a package of Go takes the folder in which most of its functions begin. */
 static void find_own_folders(struct splitter *s, bool is_go) {
     const struct elf_program *p = &s->program;
-    struct map64 votes = {0}, most_votes = {0};
+    struct map64 votes = {}, most_votes = {};
     for (int is_counted = !is_go; is_counted <= 1; is_counted++) {
         for (const struct elf_function *f = p->functions; f < p->functions + p->functions_count; f++) {
             if (!f->file || !f->is_own || is_runtime_file(listing_text(p->listing, f->file))) continue;
             uint64_t folder = hash_folder(p->listing, f->file);
             uint64_t package = is_go ? hash_bytes(bytes_str(f->package), 0) : 0;
-            uint64_t *count = map64_put(&votes, hash_mix(package, folder), NULL);
-            uint64_t *most = map64_put(&most_votes, package, NULL);
+            uint64_t *count = map64_put(&votes, hash_mix(package, folder), nullptr);
+            uint64_t *most = map64_put(&most_votes, package, nullptr);
             if (!is_counted && ++*count > *most) *most = *count;
-            if (is_counted && *count == *most) map64_put(&s->own_folders, folder, NULL);
+            if (is_counted && *count == *most) map64_put(&s->own_folders, folder, nullptr);
         }
     }
     map64_free(&votes);
@@ -277,7 +277,7 @@ static const char *split_program(struct splitter *s, const struct own_code *own)
 
 void listing_make(struct listing *l, int fd, const char *path, const struct own_code *own) {
     elf_version(EV_CURRENT);
-    struct splitter s = {{elf_begin(fd, ELF_C_READ, NULL), path, l}};
+    struct splitter s = {{elf_begin(fd, ELF_C_READ, nullptr), path, l}};
     listing_add_text(l, "");
     l->header.why = listing_add_text(l, split_program(&s, own));
     for (size_t i = 0; i < s.program.functions_count; i++) {

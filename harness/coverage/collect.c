@@ -59,8 +59,8 @@ static struct covered_program *program_with_hash(const struct code_coverage *c, 
 
 /* The first worker makes the listing, and the others wait for it. Returns NULL if the journal cannot be written. */
 static struct covered_program *load_program(struct code_coverage *c, int fd, const char *path) {
-    struct listing l = {0};
-    struct buffer stored = {0};
+    struct listing l = {};
+    struct buffer stored = {};
     uint8_t part[1 << 14];
     for (ssize_t at = 0, got; (got = pread(fd, part, sizeof part, at)) > 0; at += got)
         l.header.file_hash = hash_bytes(bytes_of(part, (size_t)got), l.header.file_hash);
@@ -92,7 +92,7 @@ struct watched_code *code_coverage_watch(struct code_coverage *c, const struct c
     char link[32], path[PATH_MAX] = "";
     struct stat status;
     snprintf(link, sizeof link, "/proc/self/fd/%d", file->fd);
-    if (readlink(link, path, sizeof path - 1) < 0 || fstat(file->fd, &status)) return NULL;
+    if (readlink(link, path, sizeof path - 1) < 0 || fstat(file->fd, &status)) return nullptr;
     enum file_kind kind = classify_file(c, file, path);
     /* Linux shortens the name of a process, but it is the better name of a program that was run through a link. */
     bool is_link = file->role != CODE_OF_LIBRARY && strncmp(basename(path), file->process, strlen(file->process)) != 0;
@@ -100,13 +100,13 @@ struct watched_code *code_coverage_watch(struct code_coverage *c, const struct c
     if (kind == FILE_INTERPRETER)
         add_remark(c, REMARK_NO_BLOCKS, xformat("breakpoints cannot see the code that %s runs", name));
     if (kind == FILE_OTHER_PROGRAM) add_remark(c, REMARK_LEFT_OUT, xstrdup(name));
-    if (kind != FILE_OWN) return NULL;
+    if (kind != FILE_OWN) return nullptr;
     struct covered_program *p = c->programs;
     while (p && !is_same_file(&p->file, &status)) p = p->next;
     *is_new = !p;
     if (!p && !(p = load_program(c, file->fd, path))) {
         add_remark(c, REMARK_NO_BLOCKS, xformat(NOT_SET, name));
-        return NULL;
+        return nullptr;
     }
     p->file = status;
     if (!p->watched.states) begin_watching(c, p, name);
@@ -122,7 +122,7 @@ static json_t *end_watching(struct code_coverage *c, struct covered_program *p) 
         json_pack("{s:I, s:o, s:o}", "id", (json_int_t)p->id, "name", json_text(p->name_in_run), "reached", reached);
     free(p->name_in_run);
     free(p->watched.states);
-    p->watched.states = NULL;
+    p->watched.states = nullptr;
     return used;
 }
 

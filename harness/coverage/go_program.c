@@ -61,7 +61,7 @@ static bool find_table(Elf *elf, struct go_table *t) {
  * of the table and of its names. */
 static uint64_t find_text(Elf *elf, const struct go_table *t) {
     const uint64_t start[] = {t->address, t->address + t->header.names};
-    for (Elf_Scn *section = NULL; (section = elf_nextscn(elf, section));) {
+    for (Elf_Scn *section = nullptr; (section = elf_nextscn(elf, section));) {
         GElf_Shdr header;
         if (!gelf_getshdr(section, &header) || !(header.sh_flags & SHF_WRITE)) continue;
         struct bytes data = section_bytes(section);

@@ -47,7 +47,7 @@ static void read_reached_blocks(struct code_coverage *c, const json_t *used, uin
 }
 
 static void read_run(struct code_coverage *c, struct bytes content) {
-    json_t *run = json_loadb((const char *)content.data, content.size, 0, NULL);
+    json_t *run = json_loadb((const char *)content.data, content.size, 0, nullptr);
     const json_t *programs = json_object_get(run, "programs");
     json_int_t seed = json_integer_at(run, "seed");
     if (!run) return;
@@ -108,7 +108,7 @@ struct code_coverage *code_coverage_open(const struct own_code *own, const char 
     if (fd < 0) {
         error_set(e, "cannot write %s: %s; --no-coverage does without it", path ? path : COVERAGE_JOURNAL,
                   strerror(errno));
-        return NULL;
+        return nullptr;
     }
     struct code_coverage *c = xmalloc(sizeof *c);
     *c = (struct code_coverage){own ? own : &defaults, command, fd, .remarks = json_object()};

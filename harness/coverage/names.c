@@ -62,7 +62,7 @@ static char *demangle(const char *symbol) {
     if (strncmp(symbol, "_Z", 2) != 0) return name ? name : xstrdup(symbol);
     if (!library && (library = dlopen("libstdc++.so.6", RTLD_LAZY)))
         *(void **)&demangler = dlsym(library, "__cxa_demangle");
-    name = demangler ? demangler(symbol, NULL, NULL, &(int){0}) : NULL;
+    name = demangler ? demangler(symbol, nullptr, nullptr, &(int){}) : nullptr;
     return name ? name : xstrdup(symbol);
 }
 
@@ -88,7 +88,7 @@ static void unescape_rust(char *name) {
 static char *first_scope(const char *name) {
     const char *end = strstr(name, "::"), *start = end;
     while (start && start > name && strchr(IDENTIFIER, start[-1])) start--;
-    return start != end ? xformat("%.*s", (int)(end - start), start) : NULL;
+    return start != end ? xformat("%.*s", (int)(end - start), start) : nullptr;
 }
 
 bool is_runtime_file(const char *path) {
@@ -140,7 +140,7 @@ bool is_own_function(struct listing *l, const struct own_code *own, const struct
 static bool is_interpreter(const char *name, int fd) {
     if (!matches(INTERPRETERS, name)) return false;
     elf_version(EV_CURRENT);
-    Elf *elf = elf_begin(fd, ELF_C_READ, NULL);
+    Elf *elf = elf_begin(fd, ELF_C_READ, nullptr);
     bool is_go = elf && is_go_program(elf);
     elf_end(elf);
     return !is_go;

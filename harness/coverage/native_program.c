@@ -17,7 +17,7 @@ struct span {
 };
 
 static struct bytes build_id(Elf *elf) {
-    const void *id = NULL;
+    const void *id = nullptr;
     ssize_t size = dwelf_elf_gnu_build_id(elf, &id);
     return bytes_of(id, size > 0 ? (size_t)size : 0);
 }
@@ -26,23 +26,23 @@ static struct bytes build_id(Elf *elf) {
 static Elf *open_debug_file(Elf *program, char *path, int *fd) {
     *fd = open(path, O_RDONLY | O_CLOEXEC);
     free(path);
-    Elf *debug = *fd < 0 ? NULL : elf_begin(*fd, ELF_C_READ, NULL);
+    Elf *debug = *fd < 0 ? nullptr : elf_begin(*fd, ELF_C_READ, nullptr);
     if (debug && bytes_equal(build_id(debug), build_id(program))) return debug;
     elf_end(debug);
     if (*fd >= 0) close(*fd);
-    return NULL;
+    return nullptr;
 }
 
 /* Looks where gdb does: by the build id, and then by the name in .gnu_debuglink. */
 static Elf *find_debug_file(const struct elf_program *p, int *fd) {
     static const char *const places[][2] = {{"", ""}, {"", ".debug/"}, {DEBUG_FOLDER, ""}};
     struct bytes id = build_id(p->elf);
-    struct buffer name = {0};
+    struct buffer name = {};
     buffer_printf(&name, DEBUG_FOLDER "/.build-id/");
     for (size_t i = 0; i < id.size; i++) buffer_printf(&name, "%02x%s", id.data[i], i ? "" : "/");
     buffer_printf(&name, ".debug");
     Elf *debug = open_debug_file(p->elf, (char *)name.data, fd);
-    const char *link = dwelf_elf_gnu_debuglink(p->elf, &(GElf_Word){0});
+    const char *link = dwelf_elf_gnu_debuglink(p->elf, &(GElf_Word){});
     int folder = (int)(basename(p->path) - p->path);
     for (size_t i = 0; link && !debug && i < sizeof places / sizeof *places; i++)
         debug = open_debug_file(p->elf, xformat("%s%.*s%s%s", places[i][0], folder, p->path, places[i][1], link), fd);
@@ -61,8 +61,8 @@ static void read_frames(Elf *elf, struct buffer *spans) {
     GElf_Shdr header;
     Dwarf_CFI_Entry entry, common;
     Elf_Scn *section = section_named(elf, ".eh_frame");
-    Elf_Data *data = gelf_getshdr(section, &header) ? elf_rawdata(section, NULL) : NULL;
-    const unsigned char *ident = (const unsigned char *)elf_getident(elf, NULL);
+    Elf_Data *data = gelf_getshdr(section, &header) ? elf_rawdata(section, nullptr) : nullptr;
+    const unsigned char *ident = (const unsigned char *)elf_getident(elf, nullptr);
     if (!data || !data->d_buf) return;
     for (Dwarf_Off at = 0, next, unused; dwarf_next_cfi(ident, data, true, at, &next, &entry) == 0; at = next) {
         if (dwarf_cfi_cie_p(&entry) || dwarf_next_cfi(ident, data, true, entry.fde.CIE_pointer, &unused, &common) ||
@@ -79,7 +79,8 @@ static void read_symbols(Elf *elf, const char *table, struct buffer *spans) {
     GElf_Shdr header;
     GElf_Sym s;
     Elf_Scn *section = section_named(elf, table);
-    Elf_Data *data = gelf_getshdr(section, &header) && header.sh_type != SHT_NOBITS ? elf_getdata(section, NULL) : NULL;
+    Elf_Data *data =
+        gelf_getshdr(section, &header) && header.sh_type != SHT_NOBITS ? elf_getdata(section, nullptr) : nullptr;
     uint32_t objects = 0;
     for (int i = 0; gelf_getsym(data, i, &s); i++) {
         struct span span = {s.st_value, s.st_value + s.st_size, elf_strptr(elf, header.sh_link, s.st_name)};
@@ -103,12 +104,12 @@ static uint32_t add_source_file(struct listing *l, Dwarf_Die *unit, const char *
 static void read_unit_lines(struct elf_program *p, Dwarf_Die *unit) {
     Dwarf_Lines *lines;
     size_t count;
-    const char *last_name = NULL;
+    const char *last_name = nullptr;
     uint32_t file = 0;
     if (dwarf_getsrclines(unit, &lines, &count)) return;
     for (size_t i = 0; i < count; i++) {
         Dwarf_Line *line = dwarf_onesrcline(lines, i);
-        const char *name = dwarf_linesrc(line, NULL, NULL);
+        const char *name = dwarf_linesrc(line, nullptr, nullptr);
         Dwarf_Addr address;
         int number;
         bool ends;
@@ -127,10 +128,10 @@ static int order_rows(const void *a, const void *b) {
 }
 
 static void read_lines(struct elf_program *p, Elf *elf) {
-    Dwarf *dwarf = dwarf_begin_elf(elf, DWARF_C_READ, NULL);
+    Dwarf *dwarf = dwarf_begin_elf(elf, DWARF_C_READ, nullptr);
     Dwarf_Die die;
     uint8_t type;
-    for (Dwarf_CU *unit = NULL; dwarf && dwarf_get_units(dwarf, unit, &unit, NULL, &type, &die, NULL) == 0;)
+    for (Dwarf_CU *unit = nullptr; dwarf && dwarf_get_units(dwarf, unit, &unit, nullptr, &type, &die, nullptr) == 0;)
         if (type == DW_UT_compile || type == DW_UT_skeleton) read_unit_lines(p, &die);
     dwarf_end(dwarf);
     if (p->rows) qsort(p->rows, p->rows_count, sizeof *p->rows, order_rows);
@@ -145,21 +146,21 @@ static int order_spans(const void *a, const void *b) {
 
 /* Maps each symbol to its address, both within its object file and for the whole program. */
 static struct map64 index_symbols(const struct buffer *spans) {
-    struct map64 starts = {0};
+    struct map64 starts = {};
     for (size_t i = 0; i < COUNT_IN(span, *spans); i++) {
         const struct span *s = &ITEMS_OF(span, *spans)[i];
         if (!s->symbol) continue;
         bool is_new;
         uint64_t *in_program = map64_put(&starts, hash_bytes(bytes_str(s->symbol), 0), &is_new);
         if (is_new) *in_program = s->start; /* the linker makes hidden symbols local */
-        *map64_put(&starts, hash_bytes(bytes_str(s->symbol), s->object), NULL) = s->start;
+        *map64_put(&starts, hash_bytes(bytes_str(s->symbol), s->object), nullptr) = s->start;
     }
     return starts;
 }
 
 /* Returns the address of `main` for `main.cold`, and 0 for a symbol of another form. */
 static uint64_t find_split_function(const struct map64 *starts, const struct span *s) {
-    const char *suffix = s->symbol ? strstr(s->symbol, ".cold") : NULL;
+    const char *suffix = s->symbol ? strstr(s->symbol, ".cold") : nullptr;
     if (!suffix) return 0;
     struct bytes name = bytes_of(s->symbol, (size_t)(suffix - s->symbol));
     const uint64_t *start = map64_get(starts, hash_bytes(name, s->object));
@@ -200,9 +201,9 @@ static void mark_static_runtime(struct elf_program *p) {
 }
 
 void native_program_read(struct elf_program *p) {
-    struct buffer all = {0};
+    struct buffer all = {};
     int fd;
-    Elf *debug = section_named(p->elf, ".debug_line") ? NULL : find_debug_file(p, &fd);
+    Elf *debug = section_named(p->elf, ".debug_line") ? nullptr : find_debug_file(p, &fd);
     read_lines(p, debug ? debug : p->elf);
     read_frames(p->elf, &all);
     read_symbols(p->elf, ".dynsym", &all);

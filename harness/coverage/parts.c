@@ -70,7 +70,7 @@ static void note_lines(struct counter *c, uint64_t last_seed) {
         for (size_t j = 0; j < ITEMS_OF(block, l->blocks)[i].lines; j++, line++) {
             uint64_t key = line_key((struct source_line){shared_text(c, line->file), line->line});
             buffer_append(&c->line_keys, &key, sizeof key);
-            if (c->program->first_seeds[i] <= last_seed) map64_put(&c->reached_lines, key, NULL);
+            if (c->program->first_seeds[i] <= last_seed) map64_put(&c->reached_lines, key, nullptr);
         }
 }
 
@@ -103,16 +103,16 @@ static void add_lcov_functions(struct counter *c) {
 
 static void write_lcov(struct counter *c, struct buffer *out) {
     size_t count = c->line_keys.size / sizeof(uint64_t);
-    buffer_append(&c->line_keys, &(uint64_t){0}, sizeof(uint64_t)); /* differs from the last key */
+    buffer_append(&c->line_keys, &(uint64_t){}, sizeof(uint64_t)); /* differs from the last key */
     uint64_t *keys = (uint64_t *)(void *)c->line_keys.data;
     qsort(keys, count, sizeof *keys, order_u64);
     add_lcov_functions(c);
     for (size_t i = 0; i < count;) {
         uint32_t name = (uint32_t)(keys[i] >> 32);
         struct part *file = part_of(c, OF_FILE, (struct function){.file = name, .line = UINT32_MAX});
-        struct buffer lines = {0};
+        struct buffer lines = {};
         for (; i < count && keys[i] >> 32 == name; i++) {
-            struct lcov_line line = {(uint32_t)keys[i], map64_get(&c->reached_lines, keys[i]) != NULL};
+            struct lcov_line line = {(uint32_t)keys[i], map64_get(&c->reached_lines, keys[i]) != nullptr};
             if (keys[i] != keys[i + 1]) buffer_append(&lines, &line, sizeof line);
         }
         lcov_write_file(out, listing_text(&c->names, name), &file->lcov_functions, &lines);
@@ -121,7 +121,7 @@ static void write_lcov(struct counter *c, struct buffer *out) {
 }
 
 static void list_part(const struct counter *c, const struct part *part, json_t *summary) {
-    static const char *const lists[LEVELS] = {NULL, "programs", "packages", "files", "functions"};
+    static const char *const lists[LEVELS] = {nullptr, "programs", "packages", "files", "functions"};
     const uint32_t texts[LEVELS] = {0, 0, part->first.package, part->first.file, part->first.name};
     const char *name = part->level == OF_PROGRAM ? part->program->name : listing_text(&c->names, texts[part->level]);
     if (part->level != OF_ALL && !*name) return;
@@ -139,9 +139,9 @@ static void list_part(const struct counter *c, const struct part *part, json_t *
 }
 
 void count_parts(const struct covered_program *programs, uint64_t last_seed, json_t *summary, struct buffer *lcov) {
-    struct counter c = {0};
+    struct counter c = {};
     listing_add_text(&c.names, "");
-    part_of(&c, OF_ALL, (struct function){0});
+    part_of(&c, OF_ALL, (struct function){});
     for (c.program = programs; c.program; c.program = c.program->next)
         if (c.program->first_seed <= last_seed) note_lines(&c, last_seed);
     for (c.program = programs; c.program; c.program = c.program->next)

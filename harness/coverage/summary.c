@@ -63,7 +63,7 @@ static void add_program(struct summary *s, const struct covered_program *p) {
         return;
     }
     for (size_t i = 0; i < COUNT_IN(block, p->listing.blocks); i++)
-        ++*map64_put(&s->new_blocks, p->first_seeds[i], NULL);
+        ++*map64_put(&s->new_blocks, p->first_seeds[i], nullptr);
     if (!p->listing.lines.size)
         add_note(s, "%s has no source lines, so LCOV lacks it; install its debug files, or build it with -g", p->name);
     if (header->incomplete)
@@ -78,10 +78,10 @@ static json_t *add_remarks(struct summary *s) {
     json_object_foreach(s->coverage->remarks, key, remark) {
         uint64_t seed = (uint64_t)json_integer_at(remark, "seed");
         if (seed > s->last_seed) continue;
-        long kind = strtol(key, NULL, 10);
+        long kind = strtol(key, nullptr, 10);
         s->needs_log_lines |= kind == REMARK_NO_BLOCKS;
         if (kind == REMARK_LOG_LINE) {
-            ++*map64_put(&s->new_kinds, seed, NULL);
+            ++*map64_put(&s->new_kinds, seed, nullptr);
             json_array_append(log_kinds, remark);
         } else {
             json_array_append(json_object_get(s->json, kind == REMARK_LEFT_OUT ? "left_out" : "notes"),

@@ -5,7 +5,7 @@
 #include "harness/kernel/internal.h"
 
 struct kernel *kernel_new(const struct kernel_options *o, struct error *e) {
-    if (kernel_check_cpu(e)) return NULL;
+    if (kernel_check_cpu(e)) return nullptr;
     assert(o->hosts <= KERNEL_HOSTS_MAX);
     struct kernel *k = xcalloc(1, sizeof *k);
     k->options = *o;
@@ -20,7 +20,7 @@ struct kernel *kernel_new(const struct kernel_options *o, struct error *e) {
         clocks_prepare(k, e) == 0 && filters_prepare(e) == 0 && namespaces_prepare(k, e) == 0)
         return k;
     kernel_free(k);
-    return NULL;
+    return nullptr;
 }
 
 void kernel_free(struct kernel *k) {

@@ -47,10 +47,10 @@ static bool add_descriptor(struct thread *t, uint64_t fd, short events) {
 
 /* Returns the array of a call of poll, or NULL. The caller frees it. */
 static struct pollfd *read_poll_array(const struct thread *t, uint32_t count) {
-    struct pollfd *fds = count <= DESCRIPTORS_MAX ? xcalloc(count + 1, sizeof *fds) : NULL;
+    struct pollfd *fds = count <= DESCRIPTORS_MAX ? xcalloc(count + 1, sizeof *fds) : nullptr;
     if (fds && memory_read(t, t->args[0], fds, count * sizeof *fds)) return fds;
     free(fds);
-    return NULL;
+    return nullptr;
 }
 
 static bool add_poll_descriptors(struct thread *t) {

@@ -43,7 +43,7 @@ static const char *find_line(const char *lines, const char *line) {
     size_t key_size = strcspn(line, ":\n") + 1;
     for (; *lines; lines += line_size(lines))
         if (strncmp(lines, line, key_size) == 0) return lines;
-    return NULL;
+    return nullptr;
 }
 
 /* Also shortens runs of spaces, whose length depends on the numbers that they align. */
@@ -74,12 +74,12 @@ static void proc_constant(struct proc_file *f) {
 
 /* The real text, in which each line of the argument replaces the line that is the same up to the colon. */
 static void proc_replace_lines(struct proc_file *f) {
-    append_edited(&f->text, f->real, NULL, f->argument, false);
+    append_edited(&f->text, f->real, nullptr, f->argument, false);
 }
 
 /* The same, with 0 for all numbers of the other lines. */
 static void proc_zero_numbers(struct proc_file *f) {
-    append_edited(&f->text, f->real, NULL, f->argument, true);
+    append_edited(&f->text, f->real, nullptr, f->argument, true);
 }
 
 static uint64_t uptime_ns(const struct thread *t) {
@@ -115,7 +115,7 @@ static void proc_meminfo(struct proc_file *f) {
              "%.*sMemTotal: %14u kB\n%.*sMemFree: %15u kB\nMemAvailable: %10u kB\nCommitLimit: %11u kB\n"
              "Hugepagesize:       2048 kB\n",
              prefix, f->real, MEMORY_KB, prefix, f->real, FREE_MEMORY_KB, FREE_MEMORY_KB, MEMORY_KB);
-    append_edited(&f->text, f->real, NULL, lines, true);
+    append_edited(&f->text, f->real, nullptr, lines, true);
 }
 
 void handle_sysinfo(struct thread *t) {
@@ -138,7 +138,7 @@ static void proc_cpuinfo(struct proc_file *f) {
                  "processor\t: %u\ncpu MHz\t\t: 1000.000\nbogomips\t: 2000.00\nsiblings\t: %u\ncpu cores\t: %u\n"
                  "core id\t\t: %u\napicid\t\t: %u\ninitial apicid\t: %u\n",
                  i, processors(f), processors(f), i, i, i);
-        append_edited(&f->text, f->real, blank ? blank + 2 : NULL, lines, false);
+        append_edited(&f->text, f->real, blank ? blank + 2 : nullptr, lines, false);
     }
 }
 
@@ -185,7 +185,7 @@ static const struct program *program_of(const struct proc_file *f) { /* NULL for
 
 static const struct thread *thread_of(const struct proc_file *f) {
     const struct program *p = program_of(f);
-    return p ? thread_with_tid(p, f->tid ? f->tid : f->pid) : NULL;
+    return p ? thread_with_tid(p, f->tid ? f->tid : f->pid) : nullptr;
 }
 
 /* Linux would say "tracing stop" for all threads but one. */
@@ -201,7 +201,7 @@ static const char *state_of(const struct proc_file *f, char real) {
 
 static uint64_t processor_ns_of(const struct proc_file *f) {
     const struct program *p = program_of(f);
-    const struct thread *t = f->tid ? thread_of(f) : NULL;
+    const struct thread *t = f->tid ? thread_of(f) : nullptr;
     return t ? t->schedule->processor_ns : p && !f->tid ? p->schedule->processor_ns : 0;
 }
 
@@ -247,7 +247,7 @@ static void proc_status(struct proc_file *f) {
     const struct thread *t = thread_of(f);
     const char *state = find_line(f->real, "State:");
     uint64_t allowed = all_processors(f->reader->k) & ~(t ? t->schedule->avoided_processors : 0);
-    struct buffer lines = {0};
+    struct buffer lines = {};
     for (size_t i = 0; i < sizeof used / sizeof *used; i++) buffer_printf(&lines, "%s:\t%8u kB\n", used[i], PROCESS_KB);
     for (size_t i = 0; i < sizeof unused / sizeof *unused; i++) buffer_printf(&lines, "%s:\t%8u kB\n", unused[i], 0u);
     buffer_printf(&lines, "State:\t%s\nNgid:\t0\nFDSize:\t256\nSigQ:\t0/32768\n", state_of(f, state ? state[7] : 'Z'));
@@ -259,7 +259,7 @@ static void proc_status(struct proc_file *f) {
     buffer_printf(&lines, "\nCpus_allowed_list:\t");
     append_ranges(&lines, allowed);
     buffer_append(&lines, "", 1);
-    append_edited(&f->text, f->real, NULL, (const char *)lines.data, false);
+    append_edited(&f->text, f->real, nullptr, (const char *)lines.data, false);
     buffer_free(&lines);
 }
 
@@ -406,11 +406,11 @@ static bool read_name(int copy, struct proc_file *f, char name[PATH_MAX]) {
 static const struct row *find_row(const char *name) {
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
         if (fnmatch(rows[i].pattern, name, FNM_EXTMATCH) == 0) return &rows[i];
-    return NULL;
+    return nullptr;
 }
 
 static void generate(const struct row *row, int copy, struct proc_file *f) {
-    struct buffer real = {0};
+    struct buffer real = {};
     for (ssize_t got = 1; got > 0; real.size += got > 0 ? (size_t)got : 0) {
         buffer_reserve(&real, PAGE_BYTES);
         got = row->write == proc_constant ? 0 : read(copy, real.data + real.size, PAGE_BYTES);
@@ -439,7 +439,7 @@ static int64_t open_text(struct thread *t, const struct buffer *text, int flags)
 int64_t proc_on_open(struct thread *t, int64_t fd, int copy, int flags) {
     struct proc_file f = {.reader = t};
     char name[PATH_MAX];
-    const struct row *row = read_name(copy, &f, name) ? find_row(name) : NULL;
+    const struct row *row = read_name(copy, &f, name) ? find_row(name) : nullptr;
     if (!row) return fd;
     if (row->write == proc_environ && (!t->program->has_leak_sanitizer || program_of(&f) != t->program)) return fd;
     if (row->write == not_simulated) {

@@ -28,7 +28,7 @@ static const char *exec_program(const struct kernel *k, uint8_t host, const stru
     sigset_t none;
     sigemptyset(&none);
     for (int i = 1; i < NSIG; i++) signal(i, SIG_DFL);
-    sigprocmask(SIG_SETMASK, &none, NULL);
+    sigprocmask(SIG_SETMASK, &none, nullptr);
     if (setns(k->network.endpoint[host], CLONE_NEWNET) || confinement_enter(confinement)) return CONFINE_STEP;
     if (chdir(p->directory)) return "chdir";
     if (p->read_only && confinement_protect_files()) return "making its files read-only";
@@ -55,7 +55,7 @@ struct start_failure {
 /* Waits until it is traced, and then executes the program. */
 static _Noreturn void run_child(struct kernel *k, uint8_t host, const struct kernel_program *p, int channel) {
     setpgid(0, 0); /* leaves harrow's process group, which Ctrl-C and `timeout` signal as a whole */
-    if (recv(channel, &(char){0}, 1, 0) != 1) _exit(1);
+    if (recv(channel, &(char){}, 1, 0) != 1) _exit(1);
     struct start_failure failure = {exec_program(k, host, p)};
     failure.error = errno;
     _exit(send(channel, &failure, sizeof failure, MSG_NOSIGNAL) < 0 ? 2 : 1);
@@ -67,18 +67,18 @@ static struct program *start_program(struct kernel *k, uint8_t host, const struc
     int channel[2];
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel)) {
         error_set(e, "%s: socketpair: %s", p->path, strerror(errno));
-        return NULL;
+        return nullptr;
     }
     confinement_show(confinement, p->path);
     pid_t pid = (p->is_init ? confinement_fork_init : confinement_fork)(confinement);
     if (pid == 0) run_child(k, host, p, channel[1]);
-    if (pid < 0 || ptrace(PTRACE_SEIZE, pid, NULL, TRACE_OPTIONS)) {
+    if (pid < 0 || ptrace(PTRACE_SEIZE, pid, nullptr, TRACE_OPTIONS)) {
         error_set(e, "%s: cannot trace it: %s; allow ptrace (CAP_SYS_PTRACE), or " SECCOMP_ADVICE, p->path,
                   strerror(errno));
-        if (pid > 0) kill(pid, SIGKILL), waitpid(pid, NULL, __WALL);
+        if (pid > 0) kill(pid, SIGKILL), waitpid(pid, nullptr, __WALL);
         close(channel[0]);
         close(channel[1]);
-        return NULL;
+        return nullptr;
     }
     struct program *started = program_add(k, pid, host);
     struct stat log;
@@ -108,7 +108,7 @@ static struct program *start_program(struct kernel *k, uint8_t host, const struc
         error_set(e, "cannot start %s: %s: %s%s%s", p->path, failed ? failure.step : "it died", why, *fix ? "; " : "",
                   fix);
         errno = failed ? failure.error : ESRCH;
-        return NULL;
+        return nullptr;
     }
     host_note_event(k, host);
     kernel_hash_add(k, hash_mix(k->now_ns, host));
@@ -161,13 +161,13 @@ static void on_sleep_exit(void *ctx, uint8_t host, uint8_t number, int status) {
 
 /* Tests this machine with a program that sleeps for an hour. */
 const char *kernel_unavailable(void) {
-    static const char *const argv[] = {"sleep", "3600", NULL}, *const environment[] = {NULL};
+    static const char *const argv[] = {"sleep", "3600", nullptr}, *const environment[] = {nullptr};
     static struct probe t;
     struct kernel_program sleeper = {"/bin/sleep", argv, environment, "/", .output = STDERR_FILENO};
     struct kernel_events events = {.ctx = &t, .on_exit = on_sleep_exit};
-    t = (struct probe){0};
+    t = (struct probe){};
     t.k = kernel_new(&(struct kernel_options){.hosts = 1, .folder = "", .events = &events}, &t.why);
     if (t.k && kernel_start(t.k, 0, &sleeper, &t.why) == 0) kernel_run(t.k, 2 * PROBE_SLEEP_S * NS_PER_S, &t.over);
     kernel_free(t.k);
-    return t.why.text[0] ? t.why.text : NULL;
+    return t.why.text[0] ? t.why.text : nullptr;
 }

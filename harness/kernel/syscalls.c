@@ -45,7 +45,7 @@ static void handle_io(struct thread *t) {
     struct io_call call = io_describe(t);
     uint32_t fd = (uint32_t)t->args[0];
     if (call.writes && (fd == STDOUT_FILENO || fd == STDERR_FILENO) && t->k->line && !t->wake)
-        io_each_buffer(t, trace_output, NULL);
+        io_each_buffer(t, trace_output, nullptr);
     int copy = descriptor_copy(t, fd);
     if (copy < 0) return; /* Linux returns the error */
     struct statx status = file_status(copy);
@@ -88,7 +88,7 @@ static void run_handler(struct thread *t) {
 
 void syscall_dispatch(struct thread *t) {
     if (t->program->needs_watching) program_watch_io(t);
-    t->k->tracer->unsupported = NULL;
+    t->k->tracer->unsupported = nullptr;
     if (!pace_before_call(t) && !preempt_at_call(t)) run_handler(t);
     findings_on_call(t);
     if (t->state != THREAD_WAITING && t->in_call) syscall_finish(t);

@@ -52,7 +52,7 @@ static void on_clone(struct thread *t, bool is_vfork) {
 static void on_exec(struct thread *t) {
     if (t->k->events->on_exec) t->k->events->on_exec(t->k->events->ctx, t->program->pid);
     struct program *p = t->program;
-    t->preemption = (struct thread_preemption){0}; /* Linux has cleared the debug registers */
+    t->preemption = (struct thread_preemption){}; /* Linux has cleared the debug registers */
     proc_read(t->tid, "comm", p->name, sizeof p->name);
     p->name[strcspn(p->name, "\n")] = 0;
     threads_wake(t->k, p->host, WAIT_VFORK, (uint64_t)p->pid);
@@ -65,7 +65,7 @@ static void on_exec(struct thread *t) {
     go_forget_epoll(p);
     t->inner_tid = 0;
     p->watched_count = 0;
-    p->trap = (struct trap_handling){0};
+    p->trap = (struct trap_handling){};
     p->crash_signals_count = 0;
     if (!thread_patch_after_exec(t, t->k->scheduler->clock_pages_fd) &&
         !t->unhandled) /* unless it was killed meanwhile */

@@ -19,9 +19,9 @@
 
 static struct run_options without_observers(struct run_options o) {
     o.observers = (struct world_observers){.interrupts = o.observers.interrupts};
-    o.output = (struct world_output){0};
-    o.journal = NULL;
-    o.keeper = NULL;
+    o.output = (struct world_output){};
+    o.journal = nullptr;
+    o.keeper = nullptr;
     return o;
 }
 
@@ -29,7 +29,7 @@ static void drop_result(const struct run_options *o, struct run_result *out) {
     if (*out->run_id && o->rundb)
         (void)rundb_remove(o->rundb, out->run_id, &(struct error){""}); /* at worst, it stays */
     run_result_free(out);
-    *out = (struct run_result){0};
+    *out = (struct run_result){};
 }
 
 static bool is_any_fault(const void *ctx, const struct history *h, const struct fault_record *f) {
@@ -42,7 +42,7 @@ static uint32_t served_without_faults(const struct run_options *o) {
     struct runner *r = runner_new();
     struct run_result unused;
     uint32_t served = 0;
-    calm.options.rundb = NULL;
+    calm.options.rundb = nullptr;
     calm.options.leave_out = (struct fault_choice){.has = is_any_fault};
     if (runner_attempt(r, &calm, &unused, &(struct error){""}).status == 0)
         for (uint32_t op = 0; op < r->history->count; op++)
@@ -63,7 +63,7 @@ static bool starts_with_another_seed(const struct run_options *o) {
     struct attempt a = {without_observers(*o), GOAL_START, .leaves_no_run = true};
     for (uint64_t i = 1; i <= OTHER_STARTS && !(o->observers.interrupts && *o->observers.interrupts); i++) {
         a.options.world_seed = hash_mix(o->seed, i) | 1;
-        if (start_only(a, &(struct run_result){0}, &(struct error){""}) == 0) return true;
+        if (start_only(a, &(struct run_result){}, &(struct error){""}) == 0) return true;
     }
     return false;
 }
@@ -111,7 +111,7 @@ static int run_attempts(struct runner *r, struct attempt *a, struct run_result *
 static bool needs_unobserved_run(const struct run_options *o) {
     if (!run_is_observed(o) || o->revealed.is_known || world_is_real_time(o->world)) return false;
 
-    struct script *s = target_load(o->target, &(struct error){""}) ? run_load_script(o, NULL) : NULL;
+    struct script *s = target_load(o->target, &(struct error){""}) ? run_load_script(o, nullptr) : nullptr;
     bool may_reveal = s && script_may_reveal_needs(s);
     script_free(s);
     return may_reveal;
@@ -122,7 +122,7 @@ static int run_until(struct runner *r, const struct run_options *o, enum goal go
     struct attempt a = {*o, goal};
     if (needs_unobserved_run(o)) {
         struct attempt unobserved = {without_observers(*o), GOAL_HISTORY};
-        unobserved.options.rundb = NULL;
+        unobserved.options.rundb = nullptr;
         run_attempts(r, &unobserved, out, e); /* the observed run will have the same error */
         a.options.revealed.needs = out->revealed.needs;
         a.notes_count = out->revealed.needs ? unobserved.notes_count : 0;
@@ -137,7 +137,7 @@ int runner_run(struct runner *r, const struct run_options *o, struct run_result 
 
 int run_once(const struct run_options *o, struct run_result *out, struct error *e) {
     struct runner *r = runner_new();
-    struct run_result unused = {0};
+    struct run_result unused = {};
     struct error ignored;
     int status = run_until(r, o, out || o->rundb ? GOAL_VERDICT : GOAL_HISTORY, out ? out : &unused, e ? e : &ignored);
     run_result_free(&unused);

@@ -37,8 +37,8 @@ static void on_interrupt(int signal_number) {
 
 void catch_interrupts(void) {
     struct sigaction action = {.sa_handler = on_interrupt, .sa_flags = SA_RESTART};
-    sigaction(SIGINT, &action, NULL);
-    sigaction(SIGTERM, &action, NULL);
+    sigaction(SIGINT, &action, nullptr);
+    sigaction(SIGTERM, &action, nullptr);
 }
 
 json_t *result_text(const char *text) {
@@ -66,7 +66,7 @@ void result_print_json(json_t *root) {
 }
 
 int result_write_json(const char *path, json_t *root, struct error *e) {
-    struct buffer file = {0};
+    struct buffer file = {};
     prepare_to_print(root);
     json_object_set_new(root, "version", json_string(HARROW_VERSION));
     char *text = json_dumps(root, JSON_FORMAT);

@@ -41,7 +41,7 @@
 #define CHECK_ELEMENT_NS 2u /* of a result; reads of a growing list share their values, but each is compared */
 
 static bool keys_are_known(const struct scenario *s) {
-    return s->workload_source != NULL; /* the workload is from the library */
+    return s->workload_source != nullptr; /* the workload is from the library */
 }
 
 static uint64_t total_work_ns(const struct runner *r) {
@@ -61,8 +61,8 @@ void early_checks_begin(struct runner *r) {
     const struct run_options *o = r->options;
     const struct scenario *s = r->scenario;
     struct early_checks *x = r->early;
-    *x = (struct early_checks){0};
-    r->seen.early = (struct early_violation){0};
+    *x = (struct early_checks){};
+    r->seen.early = (struct early_violation){};
     if (!o->fail_fast && !(o->on_violation && o->rundb && r->time_ns >= LONG_RUN_NS)) return;
 
     for (size_t i = 0; i < s->checks_count; i++) x->active |= can_judge_prefix(&s->checks[i], keys_are_known(s));
@@ -75,7 +75,7 @@ void early_checks_begin(struct runner *r) {
 /* Changes the history, so only the child process may call it. The final reads may begin at any moment, and a target
  * with stale reads need not show them the latest writes. So the operations of that time count as still open. */
 static struct early_report judge_history_so_far(struct runner *r, uint64_t limit_ns) {
-    struct early_report report = {0};
+    struct early_report report = {};
     struct facts f = {.history = r->history, .nodes = r->scenario->world.nodes, .late = find_late_windows(r)};
     collect_setup(r, &f);
     collect_exits(r, &f);
@@ -135,7 +135,7 @@ static void start_check(struct runner *r, uint64_t limit_ns) {
     if (child < 0) give_up(r, strerror(errno));
     close(ends[1]);
     /* A socket that the run closes must really be closed, so the run waits until the child has no copy of it. */
-    while (read(ends[0], &(char){0}, 1) < 0 && errno == EINTR) {
+    while (read(ends[0], &(char){}, 1) < 0 && errno == EINTR) {
     }
     if (child < 0) close(ends[0]);
     x->child = MAX(child, 0);
@@ -174,7 +174,7 @@ static bool child_has_ended(struct runner *r) {
 }
 
 static void reap_child(struct early_checks *x) {
-    while (waitpid(x->child, NULL, 0) < 0 && errno == EINTR) {
+    while (waitpid(x->child, nullptr, 0) < 0 && errno == EINTR) {
     }
     close(x->pipe);
     x->child = 0;

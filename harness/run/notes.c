@@ -14,21 +14,21 @@ static void note_text(struct run_result *out, enum note_kind kind, const char *t
 }
 
 static const char *poor_size(const struct target *target, const struct shape *declared, uint32_t nodes) {
-    if (target->maelstrom_workloads || target->services.count) return NULL; /* most of them need no majority */
+    if (target->maelstrom_workloads || target->services.count) return nullptr; /* most of them need no majority */
     struct quorums quorums = quorums_of_target(declared, &target->services, nodes, target_byzantine_max(target, nodes));
-    if (nodes > 1 && !quorums_are_plain_majority(&quorums)) return NULL;
+    if (nodes > 1 && !quorums_are_plain_majority(&quorums)) return nullptr;
     switch (nodes) {
     case 1: return "a cluster of 1 node cannot serve while that node is down; test fault tolerance with 3 or 5 nodes";
     case 2: return "a majority of 2 nodes needs both, so it survives no crash and no partition; use 3 or 5 nodes";
     case 4:
         return "a majority of 4 nodes survives only one crash, as with 3, and no split into halves; use 3 or 5 nodes";
-    default: return NULL;
+    default: return nullptr;
     }
 }
 
 static void note_leak(struct run_result *out) {
     const json_t *leak = findings_first(out->findings, FINDING_NOT_REPEATABLE);
-    struct buffer text = {0};
+    struct buffer text = {};
     if (!leak) return;
     finding_describe(leak, &text);
     notes_printf(&out->notes, NOTE_NOT_REPEATABLE, "this run may not be repeatable: %s", (char *)text.data);
@@ -37,7 +37,7 @@ static void note_leak(struct run_result *out) {
 
 /* The findings have the details, but only notes reach JUnit and the summaries. */
 static void note_harmless_findings(struct run_result *out) {
-    struct buffer calls = {0};
+    struct buffer calls = {};
     const json_t *finding;
     size_t i;
     json_array_foreach(out->findings, i, finding) {
@@ -77,7 +77,7 @@ static void note_idle_majority(const struct runner *r, struct run_result *out) {
 
 static void note_images(const struct target *t, struct run_result *out) {
     const struct container_image *image;
-    if (target_image(t, &image, NULL) == 0 && image) note_text(out, NOTE_GUESSED_IMAGE, image->doubt);
+    if (target_image(t, &image, nullptr) == 0 && image) note_text(out, NOTE_GUESSED_IMAGE, image->doubt);
     for (uint32_t i = 0; i < t->services.count; i++) note_images(&t->of_service[i], out);
 }
 
@@ -160,7 +160,7 @@ static void note_checks(struct run_result *out) {
         for (size_t i = 0; i < c->notes.count; i++) {
             struct note note = c->notes.items[i];
             bool is_clear = !note.is_in_check || strcmp(note.text, note_rows[note.kind].text) == 0;
-            char *named = is_clear ? NULL : xformat("%s: %s", c->name, note.text);
+            char *named = is_clear ? nullptr : xformat("%s: %s", c->name, note.text);
             if (named) note.text = named;
             notes_put(&out->notes, note);
             free(named);

@@ -28,7 +28,7 @@ static struct world_counters counted_since(struct world_counters before, struct 
 void phases_run(struct runner *r) {
     if (r->world->activity.tests.failed_before) r->halt = HALT_VIOLATION;
     r->seen.counted_before = read_counters(r);
-    r->cut_off = (struct cut_off_reads){0};
+    r->cut_off = (struct cut_off_reads){};
     cut_off_watch(r);
     early_checks_begin(r);
     early_stop_begin(r);

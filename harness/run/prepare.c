@@ -32,7 +32,7 @@ const struct world_maker *runner_maker(const struct runner *r) {
 
 void runner_free_world(struct runner *r) {
     if (r->world) r->world->ops->free(r->world);
-    r->world = NULL;
+    r->world = nullptr;
 }
 
 /* The simulator of the bundled protocols captures packets and gives notes only while it traces. */
@@ -58,7 +58,7 @@ static int start_world(struct runner *r, enum goal goal, struct error *e) {
     c.output.folder = r->folder;
     c.output.keeps_disks = o->keep_disks;
     if (r->folder) c.output.pcap_folder = r->folder;
-    c.output.pcap &= c.output.pcap_folder != NULL;
+    c.output.pcap &= c.output.pcap_folder != nullptr;
     struct world_caller caller = loop_caller(r);
     caller.observers = o->observers;
     bool needs_trace = r->backend == BACKEND_SIMULATOR && (o->output.pcap || o->observers.note);
@@ -82,7 +82,7 @@ static int start_world(struct runner *r, enum goal goal, struct error *e) {
 static int choose_target(struct runner *r, const struct target *t, struct error *e) {
     r->target = target_load(t, e);
     if (r->target) node_names_use(&r->target->services);
-    const char *model = r->target ? r->target->promises.transactions : NULL;
+    const char *model = r->target ? r->target->promises.transactions : nullptr;
     if (!model || !*model || consistency_known(model)) return model ? 0 : -1;
     return error_set(e, "%s: promises: there is no consistency model '%s'; `harrow models` lists them", r->target->spec,
                      model);
@@ -108,7 +108,7 @@ static int make_folder(struct runner *r, struct error *e) {
         return error_set(e,
                          "the local world needs a run database, whose directory takes the data and logs of its nodes");
     if (rundb_run_folder(r->options->rundb, r->record->info.run, path, sizeof path, e)) return -1;
-    char *absolute = realpath(path, NULL);
+    char *absolute = realpath(path, nullptr);
     r->folder = absolute ? absolute : xstrdup(path);
     return 0;
 }
@@ -176,6 +176,6 @@ int run_prepare(struct runner *r, enum goal goal, struct run_result *out, struct
     recovery_reset(r->recovery);
     r->main_end_ns = r->interrupted_ns = r->failed_fast_ns = r->stopped_ns = 0;
     r->shortage[0] = 0;
-    *r->headroom = (struct headroom){0};
+    *r->headroom = (struct headroom){};
     return start_nemeses(r, e);
 }

@@ -24,7 +24,7 @@ static void take_results(struct check_list *c, const struct history *h, struct r
 
 static void repeat_all_checks(const struct facts *f, struct check_options limits, struct recheck *out) {
     struct check_list c = judge_facts(&(struct judge){.facts = f, .limits = limits});
-    struct buffer note = {0};
+    struct buffer note = {};
     for (size_t i = 0; i < c.count; i++)
         if (c.items[i].source && is_lua_check(c.items[i].source))
             buffer_printf(&note, "%s%s",
@@ -38,9 +38,9 @@ static void repeat_history_checks(struct script *script, const struct target *ta
                                   struct check_options limits, struct buffer *note, struct recheck *out) {
     const struct scenario *s = script_scenario(script);
     struct facts f = {.history = h};
-    struct check_list c = {0};
+    struct check_list c = {};
     const struct judge j = {.facts = &f, .limits = limits};
-    const char *own_rule = NULL;
+    const char *own_rule = nullptr;
     collect_scenario(s, s->target ? s->target : target, &f);
     buffer_printf(note, "; not repeated: ");
     for (size_t i = 0; i < s->checks_count; i++) {
@@ -118,8 +118,8 @@ static struct check_result stored_doubt(struct rundb *s, const struct run_info *
  *|   repeated. The `stored` check then quotes the earlier result. */
 struct recheck run_recheck(struct rundb *s, const struct run_info *info, struct history *h,
                            struct check_options limits) {
-    struct recheck out = {0};
-    struct facts f = {0};
+    struct recheck out = {};
+    struct facts f = {};
     struct error e;
     if (load_facts(s, info->run, h, &f, &e) == 0) {
         repeat_all_checks(&f, limits, &out);
@@ -127,12 +127,12 @@ struct recheck run_recheck(struct rundb *s, const struct run_info *info, struct 
         return out;
     }
 
-    struct buffer note = {0};
+    struct buffer note = {};
     struct run_options o;
     buffer_printf(&note, "%s", e.text);
     struct stored_options *stored = run_options_of(info, &o, &e);
     if (stored) o.target = target_of(info->target);
-    struct script *script = stored ? run_load_script(&o, &e) : NULL;
+    struct script *script = stored ? run_load_script(&o, &e) : nullptr;
     if (script)
         repeat_history_checks(script, o.target, h, limits, &note, &out);
     else
@@ -165,7 +165,7 @@ int run_models_load(const char *folder, struct history *h, struct run_models *ou
 
 char *run_states_before(const char *folder, struct history *h, const struct check_result *violation) {
     struct facts f;
-    struct buffer table = {0};
+    struct buffer table = {};
     char *path = xformat("%s/" FACTS_FILE, folder);
     if (facts_load(path, h, &f, &(struct error){""}) == 0) {
         print_states_before(&f, violation, &table);

@@ -51,7 +51,7 @@ char *run_unmet_need(const struct run_options *o, const struct scenario *s) {
         return xformat("a target file with the operation `%s`", s->operation);
     }
     if (first) return xstrdup(first->name);
-    return target_has_size(t, founders) ? NULL : xformat("a cluster of %u node%s", founders, plural(founders));
+    return target_has_size(t, founders) ? nullptr : xformat("a cluster of %u node%s", founders, plural(founders));
 }
 
 /* Refuses the options that need packets or harrow's own nodes. */
@@ -60,7 +60,7 @@ static int refuse_options_of_program(const struct run_options *o, const struct t
                       : o->output.pcap   ? "its messages are not packets; remove --pcap, and see them with --trace"
                       : o->output.record ? "only bundled targets can be recorded; remove --record"
                       : *o->mutant       ? "only bundled targets have mutants; remove --mutant"
-                                         : NULL;
+                                         : nullptr;
     return why ? error_set(e, "%s is a node program: %s", t->name, why) : 0;
 }
 

@@ -36,7 +36,7 @@ struct runner *runner_new_with_maker(const struct world_maker *maker) {
 }
 
 struct runner *runner_new(void) {
-    return runner_new_with_maker(NULL);
+    return runner_new_with_maker(nullptr);
 }
 
 void runner_free(struct runner *r) {
@@ -106,9 +106,9 @@ static void clean_up_run(struct runner *r, bool failed) {
     last_calls_free(&r->calls);
     declared_shape_close(&r->declared);
     script_free(r->script);
-    r->script = NULL;
-    r->scenario = NULL;
-    r->options = NULL;
+    r->script = nullptr;
+    r->scenario = nullptr;
+    r->options = nullptr;
 }
 
 /* A run whose cluster does not start has no verdict. But a crash is still a cause, which hunts tell from others. */
@@ -126,7 +126,7 @@ static void name_failed_start(const struct runner *r, struct run_result *out) {
 }
 
 static bool has_new_start_crash(const struct runner *r) {
-    struct run_result named = {0};
+    struct run_result named = {};
     name_failed_start(r, &named);
     bool has_crashed = false;
     for (size_t i = 0; i < r->seen.exits_count; i++)
@@ -154,7 +154,7 @@ static bool has_exit_after_unsupported_call(const struct runner *r) {
     facts_collect(r, &f);
     for (size_t i = 0; i < f.exits.exits_count; i++)
         found |= unsupported_call_before(&f, f.exits.exits[i].node, f.exits.exits[i].time_ns,
-                                         &f.exits.exits[i].place) != NULL;
+                                         &f.exits.exits[i].place) != nullptr;
     facts_free(&f);
     return found;
 }
@@ -194,7 +194,7 @@ static struct outcome go_through_phases(struct runner *r, const struct attempt *
     if (is_file_refused(r, e)) return (struct outcome){EXIT_USAGE};
     if (a->goal == GOAL_START) {
         abandon_attempt(r);
-        return (struct outcome){0};
+        return (struct outcome){};
     }
 
     record_begin(r);
@@ -214,13 +214,13 @@ static struct outcome go_through_phases(struct runner *r, const struct attempt *
 
     if (r->world->ops->add_final_samples) r->world->ops->add_final_samples(r->world);
     if (a->options.progress) a->options.progress(a->options.progress_ctx, 1, r->history);
-    return a->goal == GOAL_VERDICT ? judge_and_store(r, a, out) : (struct outcome){0};
+    return a->goal == GOAL_VERDICT ? judge_and_store(r, a, out) : (struct outcome){};
 }
 
 struct outcome runner_attempt(struct runner *r, const struct attempt *a, struct run_result *out, struct error *e) {
-    *out = (struct run_result){0};
+    *out = (struct run_result){};
     free(r->folder);
-    r->folder = NULL;
+    r->folder = nullptr;
     r->options = &a->options;
     r->wall_start_ns = r->record->wall_stored_ns = monotonic_ns();
     r->seen.exits_count = 0;

@@ -85,7 +85,7 @@ static int run_trial(const struct run_options *given, const char *folder, struct
 /* The trial enters namespaces and changes mounts, which its caller must not do yet, or not at all. */
 static void try_in_child(const struct run_options *o, const char *folder, struct step_trial *out) {
     int channel[2];
-    fflush(NULL);
+    fflush(nullptr);
     if (pipe2(channel, O_CLOEXEC)) {
         error_set(&out->failure, "cannot make a pipe: %s", strerror(errno));
         return;
@@ -105,13 +105,13 @@ static void try_in_child(const struct run_options *o, const char *folder, struct
     if (child > 0 && !(in && fread(out, sizeof *out, 1, in)))
         error_set(&out->failure, "the trial ended without a result");
     if (in) fclose(in);
-    if (child > 0) waitpid(child, NULL, 0);
+    if (child > 0) waitpid(child, nullptr, 0);
 }
 
 struct step_trial run_try_steps(const struct run_options *o) {
     const struct target *t = o->target;
-    struct step_trial trial = {0};
-    char *folder = world_is_real_time(o->world) ? xformat("%s/harrow-steps-XXXXXX", temporary_folder()) : NULL;
+    struct step_trial trial = {};
+    char *folder = world_is_real_time(o->world) ? xformat("%s/harrow-steps-XXXXXX", temporary_folder()) : nullptr;
     if (target_missing(t)) {
         error_set(&trial.failure, "%s", target_missing(t));
     } else if (folder && !mkdtemp(folder)) {
@@ -175,5 +175,5 @@ uint32_t run_refused_steps(const struct run_options *o, bool may_try) {
 
 const char *run_steps_note(const struct run_options *o) {
     const struct tried_target *t = find_tried(o->target->spec);
-    return t ? (const char *)t->note.data : NULL;
+    return t ? (const char *)t->note.data : nullptr;
 }

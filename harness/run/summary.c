@@ -50,7 +50,7 @@ static void add_program(json_t **all, json_t *program) {
 
 static json_t *programs_json(const struct runner *r) {
     const json_t *hosts = r->world->caveats.hosts, *later = r->world->caveats.later_targets;
-    json_t *all = NULL;
+    json_t *all = nullptr;
     for (size_t i = 0; i < json_array_size(hosts); i++)
         add_program(&all, json_incref(json_object_get(json_array_get(hosts, i), "program")));
     if (r->options->hosts.names && !r->target->image) return all; /* this machine's program did not run */
@@ -75,7 +75,7 @@ void result_summarize(const struct runner *r, struct run_result *out) {
     order_lost_files(r, out->lost_files);
     out->findings = findings_json(h);
     out->cpu = json_incref(r->world->activity.cpu);
-    out->changes = runner_membership(r) ? history_changes(h) : NULL;
+    out->changes = runner_membership(r) ? history_changes(h) : nullptr;
     out->programs = programs_json(r);
     out->services = services_json(&r->target->services);
     out->hosts = json_incref(r->world->caveats.hosts);

@@ -12,7 +12,7 @@
 
 /* Returns the summary line of a valid run, with the details of TRAIT_IN_SUMMARY checks. A hunt shows only this line. */
 static char *summarize_valid_run(const struct run_result *out, const struct check_list *c) {
-    struct buffer text = {0};
+    struct buffer text = {};
     size_t skipped = 0;
     for (size_t i = 0; i < c->count; i++) skipped += c->items[i].source && c->items[i].result.is_note;
     buffer_printf(&text, "%lu operation%s ok, %lu fault%s, %s%zu checks passed", out->ops_ok, plural(out->ops_ok),
@@ -63,7 +63,7 @@ static const char *expected_check(const struct runner *r) {
         bool applies = *mutant || !*x->target || strcmp(x->target, r->options->target->spec) == 0;
         if (*x->check && applies && strcmp(x->mutant, mutant) == 0) return x->check;
     }
-    return NULL;
+    return nullptr;
 }
 
 static void add_tests(const struct runner *r, const struct facts *f, struct run_result *out) {

@@ -33,7 +33,7 @@ void modules_compile(lua_State *L, struct bytes text) {
     struct error e;
     if (source_check(s->name, text, &e)) script_raise(L, e.text);
     load_chunk(L, text.data, text.size, s->chunk, "t");
-    s->load.needs = (struct needs){0}; /* a drawn text replaces its file */
+    s->load.needs = (struct needs){}; /* a drawn text replaces its file */
     s->load.may_expect = source_may_expect(text);
     s->load.nil_options = source_nil_options(text);
 }
@@ -109,7 +109,7 @@ static void load_module(lua_State *L, const struct embedded_file *file) {
 }
 
 void modules_push(lua_State *L, const char *file) {
-    luaL_checkstack(L, 8, NULL);
+    luaL_checkstack(L, 8, nullptr);
     if (lua_getfield(L, LUA_REGISTRYINDEX, file) == LUA_TTABLE) return;
     lua_pop(L, 1);
     const struct embedded_file *source = embedded_find(file);
@@ -194,7 +194,7 @@ static void open_globals_with_draw(lua_State *L) {
 /* If `finds_lines`, the load watches for the lines of fields. *wants_lines says whether its error needs them. */
 static struct script *load_once(const char *name, struct bytes text, const struct script_options *o, lua_CFunction body,
                                 bool finds_lines, bool *wants_lines, struct error *e) {
-    static const struct script_options defaults = {0};
+    static const struct script_options defaults = {};
     struct script *s = xcalloc(1, sizeof *s);
     s->load.finds_lines = finds_lines;
     s->load.options = o ? o : &defaults;
@@ -213,16 +213,16 @@ static struct script *load_once(const char *name, struct bytes text, const struc
     struct error encoding;
     int failed = lua_source(&s->text, &encoding) ? error_set(e, "%s %s", name, encoding.text) : 0;
     failed = failed || sandbox_open(s, is_default ? open_globals_with_draw : open_globals, e) ||
-             script_protect(s, &s->load.prng, body, NULL, e);
+             script_protect(s, &s->load.prng, body, nullptr, e);
     free(s->load.sets_used);
-    s->load.sets_used = NULL;
-    s->load.options = NULL;
-    s->text = (struct bytes){0};
+    s->load.sets_used = nullptr;
+    s->load.options = nullptr;
+    s->text = (struct bytes){};
     s->loaded = true;
     if (!failed) return s;
     *wants_lines = s->load.wants_lines && !s->built_in;
     script_free(s);
-    return NULL;
+    return nullptr;
 }
 
 struct script *script_load_with(const char *name, struct bytes text, const struct script_options *o, lua_CFunction body,
@@ -236,7 +236,7 @@ struct script *script_load_with(const char *name, struct bytes text, const struc
     if (wants_lines) script_free(load_once(name, text, o, body, true, &is_same_error, &other));
     if (is_same_error) *e = other;
     if (o) script_quote_sets(o->sets, o->sets_count, e);
-    return NULL;
+    return nullptr;
 }
 
 struct script *script_load(const char *name, struct bytes text, const struct script_options *o, struct error *e) {
@@ -306,7 +306,7 @@ char *script_argument(const char *name, struct bytes text) {
     if (!is_shipped(name, text)) return xstrdup(name);
     char *path = xformat("%.*s", (int)(strlen(name) - strlen(".lua")), name), *word = strrchr(path, '/') + 1;
     bool is_taken = access(word, F_OK) == 0 && access(word, X_OK) != 0;
-    char *found = NULL;
+    char *found = nullptr;
     if (!is_taken && find_embedded(word, &found, &text) == 0) free((void *)(uintptr_t)text.data);
     if (found && strcmp(found, name) == 0) memmove(path, word, strlen(word) + 1);
     free(found);
@@ -315,7 +315,7 @@ char *script_argument(const char *name, struct bytes text) {
 
 static int refuse_argument(const char *argument, int why, struct error *e) {
     if (why == EISDIR) return error_set(e, "%s: %s", argument, strerror(why));
-    char *nearest = why == ENOENT && !strpbrk(argument, "./") ? embedded_nearest("scenarios", argument) : NULL;
+    char *nearest = why == ENOENT && !strpbrk(argument, "./") ? embedded_nearest("scenarios", argument) : nullptr;
     if (nearest)
         error_no_such(e, "scenario", argument, nearest);
     else
@@ -328,7 +328,7 @@ static int refuse_argument(const char *argument, int why, struct error *e) {
 int script_find(const char *argument, char **name, struct bytes *text, struct error *e) {
     /* A node program is often named after its workload, as in `harrow run echo --target ./echo`. */
     if (!strpbrk(argument, "./") && access(argument, X_OK) == 0 && find_embedded(argument, name, text) == 0) return 0;
-    struct buffer content = {0};
+    struct buffer content = {};
     if (file_read(argument, SCRIPT_SOURCE_BYTES_MAX, &content)) { /* source_check reports a file that is too large */
         int why = errno;
         buffer_free(&content);

@@ -77,10 +77,10 @@ struct plan {
 #define PACE_MAX 1.6
 /* An empty list may be NULL, to which C allows no offset. */
 static inline struct plan_op *plan_ops_end(const struct plan *p) {
-    return p->ops ? p->ops + p->ops_count : NULL;
+    return p->ops ? p->ops + p->ops_count : nullptr;
 }
 static inline struct journal_event *plan_events_end(const struct plan *p) {
-    return p->events ? p->events + p->events_count : NULL;
+    return p->events ? p->events + p->events_count : nullptr;
 }
 
 /* Repeats the failing run and lists its faults and operations. `origin` must outlive all plans. Returns -1 on an error,

@@ -33,9 +33,9 @@ static struct record read_record(const char *folder) {
     static const char end[] = "{\"complete\":true";
     struct record r = {.folder = xstrdup(folder), .path = xformat("%s/" SHARD_FILE, folder)};
     FILE *in = fopen(r.path, "r");
-    char *line = NULL;
+    char *line = nullptr;
     for (size_t size = 0; in && getline(&line, &size, in) > 0;) {
-        if (r.lines++ == 0) r.header = json_loads(line, 0, NULL);
+        if (r.lines++ == 0) r.header = json_loads(line, 0, nullptr);
         r.complete = strncmp(line, end, strlen(end)) == 0 && strchr(line, '}');
     }
     if (in) fclose(in);
@@ -53,7 +53,7 @@ static int order_names(const FTSENT **a, const FTSENT **b) {
 }
 
 static int find_records(struct merge *m, const char *folder, struct error *e) {
-    FTS *tree = fts_open((char *[]){(char *)(uintptr_t)folder, NULL}, FTS_LOGICAL | FTS_NOCHDIR, order_names);
+    FTS *tree = fts_open((char *[]){(char *)(uintptr_t)folder, nullptr}, FTS_LOGICAL | FTS_NOCHDIR, order_names);
     int error = tree ? 0 : errno;
     for (FTSENT *f; !error && (f = fts_read(tree));) {
         if (f->fts_level == 0) error = f->fts_errno ? f->fts_errno : S_ISDIR(f->fts_statp->st_mode) ? 0 : ENOTDIR;
@@ -71,7 +71,7 @@ static int find_records(struct merge *m, const char *folder, struct error *e) {
 /* Returns a record of the job that has the most records, or NULL. This build wins a tie, and another format loses. */
 static const struct record *most_common_job(const struct merge *m) {
     json_t *counts = json_object();
-    const struct record *best = NULL;
+    const struct record *best = nullptr;
     json_int_t most = -1;
     for (const struct record *x = m->records; x < m->records + m->count; x++) {
         if (!x->job) continue;
@@ -96,7 +96,7 @@ static const char *why_unrelated(const struct record *x, const json_t *header) {
     if (!x->job) return "has a damaged " SHARD_FILE;
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
         if (!json_equal(json_object_get(x->header, keys[i][0]), json_object_get(header, keys[i][0]))) return keys[i][1];
-    return NULL;
+    return nullptr;
 }
 
 static void leave_out(struct merge *m, const struct record *x, const char *kind, const char *why) {

@@ -24,7 +24,7 @@ size_t notes_bytes_min(const struct notes *n) {
 }
 
 void notes_pack(const struct notes *n, json_t *packed, size_t room) {
-    bool is_plain[NOTE_KINDS] = {0};
+    bool is_plain[NOTE_KINDS] = {};
     size_t reserved = notes_bytes_min(n);
     for (const struct note *note = n->items; note && note < n->items + n->count; note++) {
         const struct note_row *row = &note_rows[note->kind];
@@ -32,7 +32,7 @@ void notes_pack(const struct notes *n, json_t *packed, size_t room) {
         size_t before = json_array_size(packed);
         json_array_append_new(packed, json_integer(note->kind));
         json_array_append_new(packed, json_text(note->text));
-        if (strcmp(note->text, row->text) != 0 && json_dumpb(packed, NULL, 0, JSON_COMPACT) + reserved <= room)
+        if (strcmp(note->text, row->text) != 0 && json_dumpb(packed, nullptr, 0, JSON_COMPACT) + reserved <= room)
             continue;
         while (json_array_size(packed) > before) json_array_remove(packed, before);
         is_plain[note->kind] = true;
@@ -75,7 +75,7 @@ static void add_runs(json_t *count, const char *text, json_int_t runs, json_int_
 }
 
 void note_counts_add_run(json_t **all, const struct pool_report *r, uint64_t seed) {
-    json_t *item, *packed = *r->findings ? json_loads(r->findings, 0, NULL) : NULL;
+    json_t *item, *packed = *r->findings ? json_loads(r->findings, 0, nullptr) : nullptr;
     size_t i;
     json_array_foreach(packed, i, item) {
         if (!json_is_integer(item) || (uint64_t)json_integer_value(item) >= NOTE_KINDS) continue;
@@ -89,7 +89,7 @@ void note_counts_add_run(json_t **all, const struct pool_report *r, uint64_t see
 
 void note_counts_add(json_t **all, enum note_kind kind, const char *text) {
     json_t *valid = json_text(text ? text : note_rows[kind].text);
-    add_runs(count_of(all, &note_rows[kind], json_string_value(valid)), NULL, 0, 0, "");
+    add_runs(count_of(all, &note_rows[kind], json_string_value(valid)), nullptr, 0, 0, "");
     json_decref(valid);
 }
 
@@ -117,7 +117,7 @@ static json_t *line_of(const json_t *count) {
     const json_t *names = json_object_get(count, "in");
     uint64_t runs = (uint64_t)json_integer_at(count, "runs");
     size_t all = json_array_size(names), shown = all > NAMES_SHOWN_MAX ? NAMES_SHOWN_MAX - 1 : all;
-    struct buffer line = {0};
+    struct buffer line = {};
     buffer_printf(&line, "%s", json_text_at(count, "text"));
     if (runs) {
         buffer_printf(&line, " (%lu run%s", runs, plural(runs));
@@ -173,7 +173,7 @@ bool notes_claim_run(struct tally *claimed, const struct run_result *r) {
     bool is_new = false;
     for (const struct note *n = r->notes.items; n && n < r->notes.items + r->notes.count; n++) {
         if (!(note_rows[n->kind].traits & NOTE_KEEPS_RUN) || tally_has(claimed, n->kind, n->text)) continue;
-        tally_count(claimed, n->kind, n->text, true, NULL);
+        tally_count(claimed, n->kind, n->text, true, nullptr);
         is_new |= !tally_is_full(claimed);
     }
     return is_new;

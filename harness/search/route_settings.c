@@ -136,7 +136,7 @@ void route_settings(struct run_options *o, struct script_set sets[2 * SETS_MAX],
     move_to_target(o, t, sets, sets_win);
 
     /* A key that neither side knows goes back to the target, so that it is refused where the user wrote it. */
-    struct unknown_key unknown = {0};
+    struct unknown_key unknown = {};
     if (!taken_count || run_script_loads(o, &unknown)) return;
     for (size_t i = 0; i < taken_count; i++)
         if (taken[i].key == unknown.name) o->target = with_setting(o->target, taken[i], true);

@@ -13,19 +13,19 @@ void scenario_source_free(struct source *s) {
     free(s->name);
     free((void *)(uintptr_t)s->text.data);
     free(s->pinned_words);
-    *s = (struct source){0};
+    *s = (struct source){};
 }
 
 /* Returns the default target: the protocol of the mutant, or raft if there is no mutant. */
 static const char *target_of_mutant(const char *mutant) {
-    const struct protocol *p = mutant ? protocol_of_mutant(mutant) : NULL;
+    const struct protocol *p = mutant ? protocol_of_mutant(mutant) : nullptr;
     return p ? p->name : "raft";
 }
 
 const char *sets_find(const struct script_set *sets, size_t count, const char *key) {
     for (size_t i = 0; i < count; i++)
         if (strcmp(sets[i].key, key) == 0) return sets[i].value;
-    return NULL;
+    return nullptr;
 }
 
 /* --time and --set time both set the length of a run, so either one replaces both in the file. */
@@ -62,15 +62,15 @@ struct run_options source_options(struct source *s, const struct run_request *r)
 static char *nearest_setting(const struct target *t, const char *typed) {
     const char *names[256];
     size_t count = 0;
-    char *list = xstrdup(t->protocol ? "process, bin" : t->settings), *rest = NULL;
+    char *list = xstrdup(t->protocol ? "process, bin" : t->settings), *rest = nullptr;
     for (size_t i = 0; t->protocol && i < PROTOCOL_SETTINGS_MAX && t->protocol->settings[i].name; i++)
         names[count++] = t->protocol->settings[i].name;
     for (char *name = strtok_r(list, ", ", &rest); name && count < sizeof names / sizeof *names;
-         name = strtok_r(NULL, ", ", &rest))
+         name = strtok_r(nullptr, ", ", &rest))
         names[count++] = name;
 
     const char *nearest = nearest_name(typed, names, count);
-    char *copy = nearest ? xstrdup(nearest) : NULL;
+    char *copy = nearest ? xstrdup(nearest) : nullptr;
     free(list);
     return copy;
 }
@@ -102,7 +102,7 @@ static void hint_at_target_settings(const struct run_options *o, struct error *e
         struct run_options alone = *o;
         alone.sets = set;
         alone.sets_count = 1;
-        if (!target_has_setting(t, set->key) || run_script_loads(&alone, NULL)) continue;
+        if (!target_has_setting(t, set->key) || run_script_loads(&alone, nullptr)) continue;
 
         struct error why;
         char *spec = xformat("%s:%s=%s", o->target->spec, set->key, set->value);

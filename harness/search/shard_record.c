@@ -52,7 +52,7 @@ static const struct field fault_time_fields[] = {
 static const struct field region_fields[] = {
     {FIELD(measured_region, name, AS_TEXT)},
     {FIELD(measured_region, quorum_ms, AS_REAL)},
-    {0},
+    {},
 };
 static const struct field around_fields[] = {
     {FIELD(around_faults, name, AS_TEXT)},
@@ -60,23 +60,23 @@ static const struct field around_fields[] = {
     {FIELD_ARRAY(around_faults, answers, AS_INTEGER)},
     {FIELD_ARRAY(around_faults, requests, AS_INTEGER)},
     {FIELD_ARRAY(around_faults, latency_us, AS_INTEGER)},
-    {0},
+    {},
 };
 static const struct field threshold_fields[] = {
     {FIELD(threshold, ns, AS_INTEGER)},
     {FIELD(threshold, source, AS_INTEGER)},
-    {0},
+    {},
 };
 static const struct field received_fields[] = {
     {FIELD(service_received, availability, AS_REAL)},
     {FIELD(service_received, served_in_time, AS_REAL)},
     {FIELD(service_received, outage_ms, AS_REAL)},
-    {0},
+    {},
 };
 static const struct field in_faults_fields[] = {
     {FIELD(service_in_faults, served_in_time, AS_REAL)},
     {FIELD(service_in_faults, outage_ms, AS_REAL)},
-    {0},
+    {},
 };
 static const struct field level_fields[] = {
     {FIELD(service_level, late_after_ns, AS_INTEGER)},
@@ -85,25 +85,25 @@ static const struct field level_fields[] = {
     {FIELD_ARRAY(service_level, faults, AS_OBJECT), in_faults_fields},
     {FIELD(service_level, surge_recovery_ms, AS_REAL)},
     {FIELD(service_level, never_recovered, AS_FLAG)},
-    {0},
+    {},
 };
 static const struct field effects_fields[] = {
     {FIELD(client_effects, too_few, AS_FLAG)},
     {FIELD(client_effects, timeouts, AS_FLAG)},
-    {0},
+    {},
 };
 static const struct field percentile_fields[] = {
     {FIELD(percentile, ns, AS_INTEGER)},
     {FIELD(percentile, at_least, AS_FLAG)},
     {FIELD(percentile, timeout, AS_FLAG)},
     {FIELD(percentile, too_few_clients, AS_FLAG)},
-    {0},
+    {},
 };
 static const struct field block_latency_fields[] = {
     {FIELD(block_latency, count, AS_INTEGER)},
     {FIELD(block_latency, p50, AS_OBJECT), percentile_fields},
     {FIELD(block_latency, p99, AS_OBJECT), percentile_fields},
-    {0},
+    {},
 };
 static const struct field block_fields[] = {
     {FIELD(result_block, title, AS_TEXT)},
@@ -121,7 +121,7 @@ static const struct field block_fields[] = {
     {FIELD(result_block, fails_over_late, AS_FLAG)},
     {FIELD(result_block, line, AS_INTEGER)},
     {FIELD(result_block, effects, AS_OBJECT), effects_fields},
-    {0},
+    {},
 };
 static const struct field limit_fields[] = {
     {FIELD(measured_limit, check, AS_TEXT)},
@@ -136,7 +136,7 @@ static const struct field limit_fields[] = {
     {FIELD(measured_limit, is_minimum, AS_FLAG)},
     {FIELD(measured_limit, too_few_clients, AS_FLAG)},
     {FIELD(measured_limit, verdict, AS_INTEGER)},
-    {0},
+    {},
 };
 static const struct field measured_fields[] = {
     {FIELD_ARRAY(measured, blocks, AS_OBJECT), block_fields},
@@ -184,23 +184,23 @@ static const struct field measured_fields[] = {
     {FIELD_ARRAY(measured, around, AS_OBJECT), around_fields},
     {FIELD_ARRAY(measured, latencies, AS_OBJECT), latency_fields},
     {FIELD_ARRAY(measured, faults, AS_OBJECT), fault_time_fields},
-    {0},
+    {},
 };
 
 /* Returns false if the line is not a report. */
 static bool report_from_json(const json_t *line, struct pool_report *r) {
-    *r = (struct pool_report){0};
-    fields_from_json(report_fields, line, r, NULL, NULL);
+    *r = (struct pool_report){};
+    fields_from_json(report_fields, line, r, nullptr, nullptr);
     return json_is_integer(json_object_get(line, "index")) && json_is_integer(json_object_get(line, "verdict")) &&
            (r->verdict == VERDICT_VALID || r->verdict == VERDICT_INVALID || r->verdict == VERDICT_UNKNOWN);
 }
 
 json_t *measured_to_json(const struct measured *m) {
-    return fields_to_json(measured_fields, m, NULL);
+    return fields_to_json(measured_fields, m, nullptr);
 }
 
 bool measured_from_json(const json_t *detail, struct measured *m) {
-    fields_from_json(measured_fields, detail, m, NULL, NULL);
+    fields_from_json(measured_fields, detail, m, nullptr, nullptr);
     bool sound = json_object_get(detail, "values") && m->latencies_count <= MEASURE_LATENCIES_MAX &&
                  m->faults_count <= MEASURE_FAULTS_MAX && m->bins_count <= MEASURE_BINS_MAX &&
                  m->regions_count <= MEASURE_REGIONS_MAX && m->around_count <= AROUND_KINDS_MAX &&
@@ -213,12 +213,12 @@ bool measured_from_json(const json_t *detail, struct measured *m) {
 }
 
 json_t *limit_to_json(const struct measured_limit *l) {
-    return fields_to_json(limit_fields, l, NULL);
+    return fields_to_json(limit_fields, l, nullptr);
 }
 
 struct measured_limit limit_from_json(const json_t *object) {
-    struct measured_limit l = {0};
-    fields_from_json(limit_fields, object, &l, NULL, NULL);
+    struct measured_limit l = {};
+    fields_from_json(limit_fields, object, &l, nullptr, nullptr);
     return l;
 }
 
@@ -232,7 +232,7 @@ static void add_file(void *used, const char *name) {
 /* Adds what the target's commands name. The runs add what they are seen to execute or read. */
 static void add_target_files(struct shard *s, const struct run_options *o) {
     const struct target *t = o->target;
-    struct script *script = t->file ? run_load_script(o, NULL) : NULL;
+    struct script *script = t->file ? run_load_script(o, nullptr) : nullptr;
     target_each_file(t, script ? script_scenario(script)->world.nodes : 1, add_file, &s->used);
     if (t->third_party) programs_collect_in(&s->used);
     script_free(script);
@@ -281,7 +281,7 @@ static int write_timed_line(const struct shard *s, json_t *line, struct error *e
 
 /* Returns a file's name in the record, which must be UTF-8: other bytes and backslashes become \xNN. */
 static char *recorded_name(const char *path) {
-    struct buffer out = {0};
+    struct buffer out = {};
     char *name = program_portable_name(path);
     for (const char *at = name; *at;) {
         size_t size = *at == '\\' ? 0 : utf8_size(bytes_str(at));
@@ -299,19 +299,19 @@ static json_t *hash_of_file(const char *recorded) {
     for (char *to = name; *recorded; to++, recorded++) {
         *to = *recorded;
         if (*to != '\\' || strnlen(recorded, 4) < 4) continue;
-        *to = (char)strtol((char[]){recorded[2], recorded[3], 0}, NULL, 16);
+        *to = (char)strtol((char[]){recorded[2], recorded[3], 0}, nullptr, 16);
         recorded += 3;
     }
     uint64_t hash;
     bool exists = program_hash(name, &hash);
     free(name);
-    return exists ? json_sprintf("%016lx", hash) : NULL;
+    return exists ? json_sprintf("%016lx", hash) : nullptr;
 }
 
 /* Returns the files that have become known, except for those that nodes have made in the shard's store, and for cached
  * modules, whose sources stand for them. */
 static json_t *new_files(struct shard *s) {
-    char *store = realpath(s->folder, NULL), *below = xformat("%s/", store ? store : s->folder);
+    char *store = realpath(s->folder, nullptr), *below = xformat("%s/", store ? store : s->folder);
     json_t *files = json_object();
     for (; s->used_recorded < s->used.count; s->used_recorded++) {
         const char *path = s->used.paths[s->used_recorded];
@@ -337,15 +337,15 @@ static int record_files(struct shard *s, struct error *e) {
 
 int shard_append(struct shard *s, const struct pool_report *r, struct error *e) {
     if (record_files(s, e)) return -1;
-    json_t *line = fields_to_json(report_fields, r, NULL);
+    json_t *line = fields_to_json(report_fields, r, nullptr);
     if (s->detail) json_object_set_new(line, "detail", s->detail);
-    s->detail = NULL;
+    s->detail = nullptr;
     return write_timed_line(s, line, e);
 }
 
 void shard_add_crash(struct shard *s, const struct pool_report *r) {
     if (!s->crashes) s->crashes = json_array();
-    json_array_append_new(s->crashes, fields_to_json(report_fields, r, NULL));
+    json_array_append_new(s->crashes, fields_to_json(report_fields, r, nullptr));
 }
 
 int shard_complete(struct shard *s, uint64_t runs, struct error *e) {
@@ -357,10 +357,10 @@ int shard_complete(struct shard *s, uint64_t runs, struct error *e) {
 
 /* Sets *out to the next line: NULL if it is damaged, JSON null if a kill has cut it. Returns false at the end. */
 static bool read_line(FILE *in, json_t **out) {
-    char *text = NULL;
+    char *text = nullptr;
     size_t capacity = 0;
     ssize_t size = getline(&text, &capacity, in);
-    *out = size > 0 ? json_loadb(text, (size_t)size, 0, NULL) : NULL;
+    *out = size > 0 ? json_loadb(text, (size_t)size, 0, nullptr) : nullptr;
     if (size > 0 && !*out && (text[size - 1] != '\n' || strstr(text, CUT_MARK))) *out = json_null();
     free(text);
     return size > 0;
@@ -381,7 +381,7 @@ static const char *header_difference(const struct shard *s, const json_t *found)
                                                  {"shard", "another shard"},
                                                  {"shards", "another shard"}};
     json_t *own = header_of(s);
-    const char *difference = NULL;
+    const char *difference = nullptr;
     for (size_t i = 0; i < (shard_is_part(s) ? 6u : 3u); i++)
         if (!json_equal(json_object_get(own, differences[i][0]), json_object_get(found, differences[i][0])))
             difference = differences[i][1];
@@ -399,7 +399,7 @@ static const char *changed_file(struct shard *s, json_t *files) {
         if (!json_object_get(s->files, name) && !shard_is_part(s)) json_object_set(s->files, name, hash);
         if (!json_equal(json_object_get(s->files, name), hash)) return name;
     }
-    return NULL;
+    return nullptr;
 }
 
 /*| @term shard-inputs [commands/sharding]
@@ -426,10 +426,10 @@ static const char *changed_file(struct shard *s, json_t *files) {
  *| You can make harrow watch a file by putting its absolute path in any environment variable of a node. */
 static int check_files(struct shard *s, FILE *in, const char *path, const char *cure, struct error *e) {
     static const char start[] = "{\"files\":";
-    char *text = NULL;
+    char *text = nullptr;
     int failed = 0;
     for (size_t capacity = 0; !failed && getline(&text, &capacity, in) > 0;) {
-        json_t *line = strncmp(text, start, strlen(start)) == 0 ? json_loads(text, 0, NULL) : NULL;
+        json_t *line = strncmp(text, start, strlen(start)) == 0 ? json_loads(text, 0, nullptr) : nullptr;
         const char *name = changed_file(s, json_object_get(line, "files"));
         if (name) failed = error_set(e, "%s is the record of another version of %s; %s", path, name, cure);
         json_decref(line);
@@ -543,7 +543,7 @@ static int replay_record(struct shard *s, FILE *in, const char *name, bool timed
             map64_put(&s->done, r.index, &is_new);
         damaged |= !map64_get(&s->done, r.index);
         s->replayed += is_new;
-        s->detail = NULL;
+        s->detail = nullptr;
     }
     if (damaged) handle_damage(s, name, number, timed);
     return ferror(in) ? error_set(e, "cannot read %s: %s", name, strerror(errno)) : 0;

@@ -34,7 +34,7 @@ void tally_free(struct tally *t) {
 }
 
 static struct tally_entry *entry_at(const struct tally *t, uint32_t offset) {
-    return offset ? (struct tally_entry *)((uintptr_t)t + offset) : NULL;
+    return offset ? (struct tally_entry *)((uintptr_t)t + offset) : nullptr;
 }
 
 /* Returns 0 if there is no room. */
@@ -70,7 +70,7 @@ static struct tally_entry *find_or_add(struct tally *t, uint32_t group, const ch
         struct tally_entry *found = find_from(t, first, group, name);
         if (found) return found;
         if (!added) added = new_entry(t, group, name);
-        if (!added) return NULL;
+        if (!added) return nullptr;
         entry_at(t, added)->next = first;
         if (atomic_compare_exchange_strong(head, &first, added)) return entry_at(t, added);
     }
@@ -109,7 +109,7 @@ static int order_rows(const void *a, const void *b) {
 }
 
 struct tally_row *tally_rows(const struct tally *t, uint32_t group, size_t *count) {
-    struct tally_row *rows = NULL;
+    struct tally_row *rows = nullptr;
     size_t used = 0, capacity = 0;
     for (uint32_t chain = 0; chain < CHAINS; chain++) {
         for (const struct tally_entry *e = entry_at(t, t->heads[chain]); e; e = entry_at(t, e->next)) {

@@ -70,7 +70,7 @@ bool pool_failed(const struct pool_report *r) {
 }
 
 void *shared_calloc(size_t size) {
-    void *memory = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    void *memory = mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     if (memory == MAP_FAILED) out_of_memory(size);
     return memory;
 }
@@ -101,7 +101,7 @@ static void record_report(struct pool_state *r, const struct pool_report *report
         lower_index_limit(r->shared, 0);
     }
     json_decref(shard->detail);
-    shard->detail = NULL;
+    shard->detail = nullptr;
 }
 
 static void run_worker(struct pool_state *r, uint32_t worker) {
@@ -140,7 +140,7 @@ static int start_worker(struct pool_state *r, uint32_t worker, struct error *e) 
     struct worker_slot *slot = &r->shared->slots[worker];
     slot->interrupt = 0;
     r->hung[worker] = r->killed_overdue[worker] = false;
-    fflush(NULL);
+    fflush(nullptr);
     pid_t pid = fork();
     if (pid < 0)
         return error_set(e, "cannot start a worker process: %s; use fewer --jobs, or raise ulimit -u", strerror(errno));
@@ -152,7 +152,7 @@ static int start_worker(struct pool_state *r, uint32_t worker, struct error *e) 
 
 /* Waits for a worker that has announced its exit. */
 static void wait_for_worker(struct pool_state *r, uint32_t worker) {
-    waitpid(r->pids[worker], NULL, 0);
+    waitpid(r->pids[worker], nullptr, 0);
     r->pids[worker] = 0;
     r->alive--;
 }
@@ -248,7 +248,7 @@ static void report_killed_overdue(struct pool_state *r, uint32_t worker, uint64_
 static int replace_dead_workers(struct pool_state *r, struct error *e) {
     for (uint32_t i = 0; i < r->pool->jobs; i++) {
         int status = 0;
-        siginfo_t info = {0};
+        siginfo_t info = {};
         if (!r->pids[i] || waitid(P_PID, (id_t)r->pids[i], &info, WEXITED | WNOHANG | WNOWAIT) || !info.si_pid)
             continue;
         read_reports(r); /* the worker's last reports may still be in the pipe */
@@ -325,7 +325,7 @@ static void kill_all_workers(struct pool_state *r) {
     for (uint32_t i = 0; i < r->pool->jobs; i++) {
         if (!r->pids[i]) continue;
         kill(r->pids[i], SIGKILL);
-        waitpid(r->pids[i], NULL, 0);
+        waitpid(r->pids[i], nullptr, 0);
     }
 }
 
@@ -344,7 +344,7 @@ int pool_run(const struct pool *p, struct error *e) {
     (void)fcntl(ends[0], F_SETPIPE_SZ, PIPE_BYTES);
     struct pool_state r = {
         .pool = p, .shared = shared_calloc(sizeof *r.shared), .read_end = ends[0], .write_end = ends[1]};
-    r.totals = p->totals ? p->totals : &(struct pool_totals){0};
+    r.totals = p->totals ? p->totals : &(struct pool_totals){};
     r.early = xcalloc(p->jobs, sizeof *r.early);
     const struct pool_state *outer = own_pool;
     own_pool = &r;
@@ -372,7 +372,7 @@ void pool_heartbeat(void *ctx, double fraction, const struct history *h) {
 }
 
 struct pool_oldest pool_oldest(void) {
-    struct pool_oldest oldest = {0};
+    struct pool_oldest oldest = {};
     for (uint32_t i = 0; i < own_pool->pool->jobs; i++) {
         const struct worker_slot *slot = &own_pool->shared->slots[i];
         uint64_t index = atomic_load(&slot->index), begin_ns = atomic_load(&slot->begin_ns);
@@ -405,7 +405,7 @@ enum pool_turn pool_await_turn(void) {
     for (uint32_t i = 0; i < own_pool->pool->jobs; i++) is_later |= comes_first(&own_pool->shared->slots[i]);
     if (atomic_load(&own_slot->index) >= atomic_load(&own_pool->shared->limit)) return TURN_CANCELLED;
     if (!is_later) return TURN_NOW;
-    pool_heartbeat(NULL, 0, NULL);
+    pool_heartbeat(nullptr, 0, nullptr);
     usleep(TURN_POLL_US);
     return TURN_LATER;
 }

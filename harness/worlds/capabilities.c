@@ -16,68 +16,68 @@
 #define ANYWHERE (ONE_MACHINE | HOSTS)
 
 static const char *lacks_membership(const struct target *t, enum backend b) {
-    return t->changes_members ? NULL : t->why_fixed;
+    return t->changes_members ? nullptr : t->why_fixed;
 }
 
 static const char *lacks_upkeep(const struct target *t, enum backend b) {
-    return target_task(t, 0) ? NULL : "use a target file with the field `upkeep`";
+    return target_task(t, 0) ? nullptr : "use a target file with the field `upkeep`";
 }
 
 static const char *lacks_file(const struct target *t, enum backend b) {
-    return t->file ? NULL : "name a target file or a Compose file with --target";
+    return t->file ? nullptr : "name a target file or a Compose file with --target";
 }
 
 static const char *lacks_movable_nodes(const struct target *t, enum backend b) {
-    return t->movable ? NULL
+    return t->movable ? nullptr
                       : "use nodes without fixed addresses in a Compose file, or a target file with `uses_names`";
 }
 
 static const char *lacks_twins(const struct target *t, enum backend b) {
-    return t->services.count ? "use a target without services" : NULL;
+    return t->services.count ? "use a target without services" : nullptr;
 }
 
 static const char *lacks_lies(const struct target *t, enum backend b) {
-    return t->protocol ? NULL : "use a bundled protocol, or leave out `lies`";
+    return t->protocol ? nullptr : "use a bundled protocol, or leave out `lies`";
 }
 
 static const char *lacks_layouts(const struct target *t, enum backend b) {
-    return t->protocol && t->protocol->lay_out ? NULL : "use a bundled protocol, or process.twin";
+    return t->protocol && t->protocol->lay_out ? nullptr : "use a bundled protocol, or process.twin";
 }
 
 static const char *lacks_packets(const struct target *t, enum backend b) {
-    return t->routed ? "the messages of a node program are not packets; aim a fault with `message`" : NULL;
+    return t->routed ? "the messages of a node program are not packets; aim a fault with `message`" : nullptr;
 }
 
 static const char *lacks_checksums(const struct target *t, enum backend b) {
     return t->routed ? "the messages of a node program have no checksums; remove network.corrupt and network.storm"
-                     : NULL;
+                     : nullptr;
 }
 
 static const char *lacks_message_names(const struct target *t, enum backend b) {
-    return b == BACKEND_SIMULATOR || t->routed ? NULL : "use a bundled protocol in the simulator, or a node program";
+    return b == BACKEND_SIMULATOR || t->routed ? nullptr : "use a bundled protocol in the simulator, or a node program";
 }
 
 static const char *lacks_moments(const struct target *t, enum backend b) {
-    if (b == BACKEND_SIMULATOR || target_moments(t, (const char *[LOG_PATTERNS_MAX]){NULL})) return NULL;
+    if (b == BACKEND_SIMULATOR || target_moments(t, (const char *[LOG_PATTERNS_MAX]){})) return nullptr;
     return "use a bundled protocol in the simulator, or logs.moments in the target file";
 }
 
 static const char *lacks_restore(const struct target *t, enum backend b) {
-    return t->restores ? NULL : "use a target file with `restore`, or a protocol with a leader and a log on disk";
+    return t->restores ? nullptr : "use a target file with `restore`, or a protocol with a leader and a log on disk";
 }
 
 static const char *lacks_order(const struct target *t, enum backend b) {
-    return t->partial_order ? "it orders only changes that conflict; use another target, such as raft" : NULL;
+    return t->partial_order ? "it orders only changes that conflict; use another target, such as raft" : nullptr;
 }
 
 static const char *lacks_maelstrom(const struct target *t, enum backend b) {
-    return t->maelstrom_workloads ? NULL : "give one, as in --target ./node.py";
+    return t->maelstrom_workloads ? nullptr : "give one, as in --target ./node.py";
 }
 
 static const char *lacks_early_faults(const struct target *t, enum backend b) {
     if (t->routed) return "a node program must first answer `init`; remove wait_for_ready = false";
     bool has_setup = t->file && third_party_has(t->file, TARGET_SETUP);
-    return has_setup ? "its `setup` must run undisturbed; remove wait_for_ready = false" : NULL;
+    return has_setup ? "its `setup` must run undisturbed; remove wait_for_ready = false" : nullptr;
 }
 
 /* A hunt chooses the workload without regard to the number of nodes, so the promise must hold for all of them. */
@@ -91,65 +91,65 @@ static bool promises_at_all_sizes(const struct target *t, bool (*forbids)(const 
 }
 
 static const char *lacks_snapshots(const struct target *t, enum backend b) {
-    return promises_at_all_sizes(t, consistency_forbids_read_skew) ? NULL : "its `promises` allow read skew";
+    return promises_at_all_sizes(t, consistency_forbids_read_skew) ? nullptr : "its `promises` allow read skew";
 }
 
 static const char *lacks_serializability(const struct target *t, enum backend b) {
-    return promises_at_all_sizes(t, consistency_forbids_write_skew) ? NULL : "its `promises` allow write skew";
+    return promises_at_all_sizes(t, consistency_forbids_write_skew) ? nullptr : "its `promises` allow write skew";
 }
 
 /* Without namespaces, a disk would be mounted on the machine itself. */
 static const char *lacks_fuse(enum backend b) {
-    if (b == BACKEND_SIMULATOR) return NULL;
+    if (b == BACKEND_SIMULATOR) return nullptr;
     return namespaces_skipped() ? namespaces_skipped() : filesystem_unavailable();
 }
 
 /* Without namespaces, harrow cannot tell which processes belong to a node, and would miss the clocks of some. */
 static const char *lacks_clock_patch(enum backend b) {
     if (namespaces_skipped()) return namespaces_skipped();
-    return backend_is_real_time(b) ? process_clock_unavailable() : NULL;
+    return backend_is_real_time(b) ? process_clock_unavailable() : nullptr;
 }
 
 /* Either FUSE or the interception of system calls can delay a sync. */
 static const char *lacks_syncs(enum backend b) {
-    return backend_is_real_time(b) && lacks_fuse(b) ? process_syncs_unavailable() : NULL;
+    return backend_is_real_time(b) && lacks_fuse(b) ? process_syncs_unavailable() : nullptr;
 }
 
 const struct capability capabilities[] = {
     {CAPABILITY(MAELSTROM), "a node program", "maelstrom", ANYWHERE, lacks_maelstrom},
-    {CAPABILITY(ORDER), "ranges, revisions or leases", NULL, ANYWHERE, lacks_order},
-    {CAPABILITY(TEST_COMMANDS), "test commands", NULL, KERNEL | LOCAL, lacks_file},
-    {CAPABILITY(ROUTES), "the `routes` of its target", NULL, KERNEL | LOCAL},
-    {CAPABILITY(EARLY_FAULTS), "faults before the nodes are ready", NULL, ANYWHERE, lacks_early_faults},
-    {1u << FAULT_LINK, "link faults", NULL, ANYWHERE},
-    {1u << FAULT_KILL, "kills", NULL, ANYWHERE},
-    {1u << FAULT_PAUSE, "pauses", NULL, ANYWHERE},
-    {1u << FAULT_SLOW, "slow nodes", NULL, ANYWHERE},
-    {1u << FAULT_CLOCK, "clock faults", NULL, ANYWHERE, .machine_lacks = lacks_clock_patch},
-    {1u << FAULT_POWER, "power losses", NULL, ANYWHERE, .machine_lacks = lacks_fuse},
-    {FAULT_WHOLE_DISKS, "full, slow or failing disks", NULL, ANYWHERE, .machine_lacks = lacks_fuse},
+    {CAPABILITY(ORDER), "ranges, revisions or leases", nullptr, ANYWHERE, lacks_order},
+    {CAPABILITY(TEST_COMMANDS), "test commands", nullptr, KERNEL | LOCAL, lacks_file},
+    {CAPABILITY(ROUTES), "the `routes` of its target", nullptr, KERNEL | LOCAL},
+    {CAPABILITY(EARLY_FAULTS), "faults before the nodes are ready", nullptr, ANYWHERE, lacks_early_faults},
+    {1u << FAULT_LINK, "link faults", nullptr, ANYWHERE},
+    {1u << FAULT_KILL, "kills", nullptr, ANYWHERE},
+    {1u << FAULT_PAUSE, "pauses", nullptr, ANYWHERE},
+    {1u << FAULT_SLOW, "slow nodes", nullptr, ANYWHERE},
+    {1u << FAULT_CLOCK, "clock faults", nullptr, ANYWHERE, .machine_lacks = lacks_clock_patch},
+    {1u << FAULT_POWER, "power losses", nullptr, ANYWHERE, .machine_lacks = lacks_fuse},
+    {FAULT_WHOLE_DISKS, "full, slow or failing disks", nullptr, ANYWHERE, .machine_lacks = lacks_fuse},
     {FAULT_DISK_FILES, "disk faults of some files", "file_faults", KERNEL | LOCAL, .machine_lacks = lacks_fuse},
     {FAULT_CALL_DELAYS, "delays of reads or writes alone", "call_delays", LOCAL | HOSTS, .machine_lacks = lacks_fuse},
-    {1u << FAULT_DISK, "disk faults", NULL, ANYWHERE, .machine_lacks = lacks_syncs},
+    {1u << FAULT_DISK, "disk faults", nullptr, ANYWHERE, .machine_lacks = lacks_syncs},
     {1u << FAULT_PREEMPT, "preemption of threads", "preempt", KERNEL},
     {1u << FAULT_MEMBERS, "membership changes", "membership", ANYWHERE, lacks_membership},
     {1u << FAULT_UPKEEP, "upkeep", "upkeep", PROCESSES, lacks_upkeep},
     {1u << FAULT_DNS, "faults of name lookups", "dns_faults", KERNEL | LOCAL, lacks_file},
-    {FAULT_DROPS_NAMES, "names that vanish with their node", NULL, KERNEL | LOCAL, lacks_file},
+    {FAULT_DROPS_NAMES, "names that vanish with their node", nullptr, KERNEL | LOCAL, lacks_file},
     {FAULT_MOVES, "new addresses", "new_address", KERNEL | LOCAL, lacks_movable_nodes},
     {1u << FAULT_TWIN, "twins", "twins", ONE_MACHINE, lacks_twins},
     {FAULT_LIES, "twins that lie", "lies", SIMULATOR, lacks_lies},
     {1u << FAULT_LIE, "nodes that lie", "liars", SIMULATOR, lacks_layouts},
-    {FAULT_LINK_FILTERS, "link filters", NULL, PROCESSES, lacks_packets},
+    {FAULT_LINK_FILTERS, "link filters", nullptr, PROCESSES, lacks_packets},
     /* Across hosts, a switch sees only one direction of a connection. */
     {FAULT_STREAMS, "faults of HTTP and TCP streams", "stream_faults", KERNEL | LOCAL, lacks_packets},
-    {FAULT_CORRUPTION, "corrupted messages", NULL, ANYWHERE, lacks_checksums},
-    {FAULT_AIMED, "faults aimed at messages", NULL, ANYWHERE, lacks_message_names},
-    {FAULT_MOMENTS, "faults aimed at moments", NULL, ANYWHERE, lacks_moments},
-    {FAULT_SETTINGS, "restarts with another build or other settings", NULL, PROCESSES},
+    {FAULT_CORRUPTION, "corrupted messages", nullptr, ANYWHERE, lacks_checksums},
+    {FAULT_AIMED, "faults aimed at messages", nullptr, ANYWHERE, lacks_message_names},
+    {FAULT_MOMENTS, "faults aimed at moments", nullptr, ANYWHERE, lacks_moments},
+    {FAULT_SETTINGS, "restarts with another build or other settings", nullptr, PROCESSES},
     {FAULT_NEW_CLUSTER, "restores into a new cluster", "restore", ONE_MACHINE, lacks_restore},
 #define OPERATION(constant, recorded, name, ...)                                                                       \
-    {CAPABILITY_OPERATIONS(1u << OP_##constant), "the operation `" name "`", NULL, ANYWHERE, .operation = name},
+    {CAPABILITY_OPERATIONS(1u << OP_##constant), "the operation `" name "`", nullptr, ANYWHERE, .operation = name},
 #include "base/cluster/operations.def"
 #undef OPERATION
 #define STEP(constant, name)                                                                                           \
@@ -159,7 +159,7 @@ const struct capability capabilities[] = {
 #undef STEP
     {CAPABILITY(SNAPSHOTS), "at least snapshot isolation", "snapshot_isolation", ANYWHERE, lacks_snapshots},
     {CAPABILITY(SERIALIZABLE), "serializable transactions", "serializable", ANYWHERE, lacks_serializability},
-    {0},
+    {},
 };
 
 enum backend backend_of(const struct target *t, enum world_kind world, const struct hosts_options *hosts) {
@@ -171,7 +171,7 @@ enum backend backend_of(const struct target *t, enum world_kind world, const str
 static const char *target_lacks(const struct capability *row, const struct target *t, enum backend b) {
     if (row->operation && !t->known_store && !target_has_operation(t, row->operation)) return "use another workload";
     if (row->step & ~t->steps) return "use another workload, or implement the step and list it in `steps`";
-    return row->target_lacks ? row->target_lacks(t, b) : NULL;
+    return row->target_lacks ? row->target_lacks(t, b) : nullptr;
 }
 
 capability_mask capabilities_lacking(const struct target *t, enum backend b, capability_mask among) {
@@ -196,13 +196,13 @@ uint32_t capabilities_machine_lacks(enum backend b, uint32_t among) {
 const struct capability *capability_first(capability_mask mask) {
     EACH_CAPABILITY(row)
         if (row->bit & mask) return row;
-    return NULL;
+    return nullptr;
 }
 
 const struct capability *capability_of_feature(const char *feature) {
     EACH_CAPABILITY(row)
         if (row->feature && strcmp(row->feature, feature) == 0) return row;
-    return NULL;
+    return nullptr;
 }
 
 /* Returns how to get from this backend to one of the others. */
@@ -228,7 +228,7 @@ int capability_refuse(const char *subject, capability_mask missing, const struct
         advice = "`harrow doctor --hosts` names the host and the fix";
     } else if (!advice) {
         lacker = "this machine";
-        advice = row->machine_lacks ? row->machine_lacks(b) : NULL;
+        advice = row->machine_lacks ? row->machine_lacks(b) : nullptr;
     }
     return error_set(e, "%s needs %s, which %s lacks: %s", subject, row->name, lacker,
                      advice ? advice : "see `harrow doctor`");

@@ -43,7 +43,7 @@ uint64_t regions_latency_ns(const struct regions *r, uint32_t nodes, uint32_t fr
 
 uint8_t regions_own_node(const struct regions *r, uint32_t serving, uint32_t client) {
     uint32_t region = regions_of_process(r, client), count = 0;
-    uint8_t nearest[NODES_MAX] = {0};
+    uint8_t nearest[NODES_MAX] = {};
     uint64_t least_ns = UINT64_MAX;
     for (uint8_t node = 0; node < NODES_MAX; node++) {
         if (!(serving >> node & 1)) continue;

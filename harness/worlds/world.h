@@ -380,7 +380,7 @@ static inline void world_begin(struct world *w, const struct world_config *c) {
     w->activity = (struct world_activity){.vacant = spares};
     if (c->twins) w->activity.twins = (struct twins){.first = (uint8_t)(c->nodes - c->twins), .end = (uint8_t)c->nodes};
     notes_free(&w->caveats.notes);
-    w->caveats = (struct world_caveats){0};
+    w->caveats = (struct world_caveats){};
 }
 
 /* Makes run_until return after the current callback. */
@@ -455,7 +455,7 @@ static inline void PRINTF_LIKE(3, 4) world_log(const struct world *w, uint8_t no
     va_start(arguments, format);
     char *text = xvformat(format, arguments);
     va_end(arguments);
-    char *of_old_pod = is_extra_slot(w->slots, node) ? xformat("(old pod) %s", text) : NULL;
+    char *of_old_pod = is_extra_slot(w->slots, node) ? xformat("(old pod) %s", text) : nullptr;
     world_sample(w, (struct sample){.kind = SAMPLE_LOG, .node = node}, of_old_pod ? of_old_pod : text);
     free(of_old_pod);
     free(text);

@@ -23,7 +23,7 @@ int64_t around_edge_ms(uint32_t edge) {
 static struct around_faults *find_or_add_kind(struct measured *m, const char *name) {
     for (uint32_t i = 0; i < m->around_count; i++)
         if (strcmp(m->around[i].name, name) == 0) return &m->around[i];
-    if (m->around_count == AROUND_KINDS_MAX) return NULL;
+    if (m->around_count == AROUND_KINDS_MAX) return nullptr;
     memcpy(m->around[m->around_count].name, name, MEASURE_NAME_BYTES);
     return &m->around[m->around_count++];
 }

@@ -30,7 +30,7 @@ static void assign_requests(const struct periods *all, struct due_operations *du
 static void measure_throughputs(const struct measure_input *in, const struct due_operations *due,
                                 const struct periods *all, struct measured *out) {
     const struct history *h = in->history;
-    uint64_t answers[BLOCKS_MAX] = {0}, time_ns[BLOCKS_MAX] = {0}, due_count[BLOCKS_MAX] = {0};
+    uint64_t answers[BLOCKS_MAX] = {}, time_ns[BLOCKS_MAX] = {}, due_count[BLOCKS_MAX] = {};
     for (const struct due_operation *r = due->ops; r < due->ops + due->count; r++) {
         if (r->op != UNSENT && measure_ends_in_time(in, r->op)) answers[block_at(all, h->complete_ns[r->op])]++;
         if (r->due_ns >= in->warmup_ns) due_count[r->block] += r->count;
@@ -48,7 +48,7 @@ static void measure_throughputs(const struct measure_input *in, const struct due
 }
 
 static void measure_latencies(const struct measure_input *in, struct due_operations *due, struct measured *out) {
-    bool is_used[OP_CUSTOM + 256] = {0};
+    bool is_used[OP_CUSTOM + 256] = {};
     uint32_t kinds[OP_CUSTOM + 256], count = 0;
     for (const struct due_operation *r = due->ops; r < due->ops + due->count; r++) is_used[r->f] = true;
     for (uint32_t f = 0; f < sizeof is_used; f++)
@@ -103,7 +103,7 @@ static void add_outage(const struct periods *all, struct span when, uint64_t nor
 
 static void measure_served(const struct measure_input *in, const struct due_operations *due, uint32_t level,
                            struct measured *out) {
-    struct served served[BLOCKS_MAX] = {0};
+    struct served served[BLOCKS_MAX] = {};
     for (const struct due_operation *r = due->ops; r < due->ops + due->count; r++)
         served_count(&served[r->block], in, r, out->levels[level].late_after_ns);
     for (uint32_t i = 0; i < out->blocks_count; i++)

@@ -92,7 +92,7 @@ static struct client_effects effects_of(struct tally t) {
 
 static struct tally tally_in_faults(const struct measure_input *in, const struct due_operations *d, const char *kind) {
     const struct history *h = in->history;
-    struct tally t = {0};
+    struct tally t = {};
     size_t at = 0;
     for (const struct fault_record *f = h->faults; f < h->faults + h->faults_count; f++) {
         if (strncmp(history_text(h, f->name), kind, MEASURE_NAME_BYTES - 1) != 0) continue;
@@ -104,7 +104,7 @@ static struct tally tally_in_faults(const struct measure_input *in, const struct
 }
 
 bool measure_client_effects(const struct measure_input *in, const struct due_operations *d, struct measured *out) {
-    struct tally all = {0}, by_region[MEASURE_REGIONS_MAX] = {0}, by_block[BLOCKS_MAX] = {0};
+    struct tally all = {}, by_region[MEASURE_REGIONS_MAX] = {}, by_block[BLOCKS_MAX] = {};
     for (const struct due_operation *r = d->ops; r < d->ops + d->count; r++) {
         count_request(in, r, &all);
         count_request(in, r, &by_region[r->region]);

@@ -183,7 +183,7 @@ static void add_waits(const struct work *w, uint32_t region, enum wanted class) 
 
 struct long_waits long_waits_find(const struct measure_input *in, const struct due_operations *due,
                                   const struct failover *failovers, uint64_t normal_ns, uint64_t shortest_ns) {
-    struct long_waits out = {0};
+    struct long_waits out = {};
     struct work w = {in, failovers, normal_ns, shortest_ns, .out = &out};
     list_events(&w, due);
     w.selected_tries = xmalloc((w.tries_count + 1) * sizeof *w.selected_tries);
@@ -210,7 +210,7 @@ struct long_waits long_waits_find(const struct measure_input *in, const struct d
 static bool is_part_of_total_outage(const struct long_waits *all, const struct long_wait *wait,
                                     uint64_t late_after_ns) {
     BISECT(size_t, after, 0, all->total_count, all->items[after].when.start_ns <= wait->when.start_ns);
-    const struct long_wait *total = after ? &all->items[after - 1] : NULL;
+    const struct long_wait *total = after ? &all->items[after - 1] : nullptr;
     return total && span_length_ns(total->when) > late_after_ns && wait->when.start_ns < total->when.end_ns &&
            wait->down_until_ns <= total->when.end_ns;
 }
@@ -255,7 +255,7 @@ struct long_wait *outages_among(const struct long_waits *all, uint32_t region, u
 
     *count = 0;
     for (size_t i = 0; i < found; i++) {
-        struct long_wait *last = *count ? &outages[*count - 1] : NULL;
+        struct long_wait *last = *count ? &outages[*count - 1] : nullptr;
         if (last && outages[i].when.start_ns < last->when.end_ns) {
             last->when.end_ns = MAX(last->when.end_ns, outages[i].when.end_ns);
             last->resolution_ns = MAX(last->resolution_ns, outages[i].resolution_ns);

@@ -57,7 +57,7 @@ static const struct try_record *first_answer(const struct search *s, uint64_t fr
         const struct try_record *t = &s->tries[i];
         if (t->start_ns >= from_ns && is_answer(s, t)) return t;
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool is_leader_sample(const struct sample *s) {
@@ -76,7 +76,7 @@ bool sample_is_new_leader(const struct history *h, const struct sample *s) {
 }
 
 static struct election_times list_elections(const struct history *h, bool only_new_leaders) {
-    struct election_times all = {0};
+    struct election_times all = {};
     for (const struct sample *s = h->samples; s && s < h->samples + h->samples_count; s++) {
         if (!is_leader_sample(s) || (only_new_leaders && !sample_is_new_leader(h, s))) continue;
         ARRAY_ROOM(all.ns, all.count, all.capacity);
@@ -128,7 +128,7 @@ static uint64_t next_fault_ns(const struct measure_input *in, uint32_t fault) {
  * and then another node answers them. */
 static bool clients_moved(const struct search *s, struct span when) {
     const struct measure_input *in = s->in;
-    uint32_t failed[UINT8_MAX + 1] = {0}; /* by region, a mask of nodes */
+    uint32_t failed[UINT8_MAX + 1] = {}; /* by region, a mask of nodes */
     for (uint32_t i = first_ending_after(s, when.start_ns); i < s->count && s->tries[i].end_ns <= when.end_ns; i++) {
         const struct try_record *t = &s->tries[i];
         if (t->node >= NODES_MAX || in->history->extra[t->op]) continue;
@@ -195,7 +195,7 @@ struct failover *failovers_find(const struct measure_input *in) {
     const struct history *h = in->history;
     struct failover *all = xmalloc((h->faults_count + (size_t)1) * sizeof *all);
     struct search s = {in, h->tries, h->tries_count};
-    struct try_record *derived = s.count ? NULL : tries_of_operations(in, &s.count);
+    struct try_record *derived = s.count ? nullptr : tries_of_operations(in, &s.count);
     if (derived) s.tries = derived;
     for (uint32_t op = 0; op < h->count; op++) s.writes_only |= h->f[op] != OP_READ && history_is_load(h, op);
     if (h->faults_count) survey_run(&s);
@@ -204,7 +204,7 @@ struct failover *failovers_find(const struct measure_input *in) {
     for (uint32_t i = 0; i < h->faults_count; i++) {
         const struct fault_record *f = &h->faults[i];
         bool is_down_for_good = i > 0 && all[i - 1].answered_ns == MEASURE_NEVER;
-        const struct try_record *t = is_down_for_good ? NULL : first_answer(&s, f->start_ns);
+        const struct try_record *t = is_down_for_good ? nullptr : first_answer(&s, f->start_ns);
         uint64_t leader_ns = first_new_leader_ns(&s, (struct span){f->start_ns, next_fault_ns(in, i)});
         all[i] = (struct failover){MEASURE_NEVER, MEASURE_NEVER, MEASURE_NEVER, .fault_ns = f->start_ns};
         if (leader_ns != MEASURE_NEVER) all[i].new_leader_ns = leader_ns - f->start_ns;

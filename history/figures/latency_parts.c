@@ -35,7 +35,7 @@ static void average(const struct split *sorted, size_t count, enum parts_band ba
         if (bands[band].f == FUNCTION_NONE || bands[band].f == sorted[i].f) kept[kept_count++] = sorted[i];
     size_t from = (size_t)(bands[band].from * (double)kept_count + ROUNDING),
            to = (size_t)ceil(bands[band].to * (double)kept_count - ROUNDING);
-    struct split sum = {0};
+    struct split sum = {};
     for (size_t i = from; i < to; i++)
         for (size_t part = 0; part < LATENCY_PARTS; part++) sum.parts_ns[part] += kept[i].parts_ns[part];
     double to_mean_ms = kept_count ? 1 / (double)(to - from) / (double)NS_PER_MS : NAN;

@@ -6,7 +6,7 @@
 #include "history/figures/figures.h"
 
 struct load_served load_between(const struct due_operations *d, struct span when, uint64_t timeout_ns) {
-    struct load_served n = {0};
+    struct load_served n = {};
     BISECT(size_t, first, 0, d->count, d->ops[first].due_ns < when.start_ns);
     for (const struct due_operation *r = d->ops + first; r < d->ops + d->count && r->due_ns < when.end_ns; r++) {
         n.offered += r->count;

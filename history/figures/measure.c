@@ -161,7 +161,7 @@ static void measure_faults(struct work *w, struct measured *out) {
     enum { SERIES = sizeof medians / sizeof *medians };
     const struct history *h = w->in->history;
     double *times_ms[SERIES];
-    uint32_t counts[SERIES] = {0}, unrecovered = 0;
+    uint32_t counts[SERIES] = {}, unrecovered = 0;
     uint64_t patience_ns = FAILOVER_PATIENCE_NS;
     for (size_t k = 0; k < SERIES; k++) times_ms[k] = xmalloc((h->faults_count + (size_t)1) * sizeof **times_ms);
     for (uint32_t i = 0; i < h->faults_count; i++) {
@@ -282,7 +282,7 @@ static void measure_elections(const struct measure_input *in, struct measured *o
     const struct history *h = in->history;
     uint32_t elections = 0, leaders = 0;
     uint8_t role_of[UINT8_MAX + 1] = {ROLE_FOLLOWER};
-    struct map64 terms = {0};
+    struct map64 terms = {};
     bool any = false, is_counted = false; /* an election since the last leader */
     for (uint32_t i = 0; i < h->samples_count; i++) {
         const struct sample *s = &h->samples[i];
@@ -431,7 +431,7 @@ struct measure_input measure_input_of(const struct history *h, uint64_t main_ns,
                                       struct arena *a) {
     struct measure_input in = {.history = h, .warmup_ns = history_start_ns(h, main_ns), .main_ns = main_ns};
     in.messages = in.message_bytes = in.syncs = in.cpu_ns = UINT64_MAX;
-    json_t *options = json_loads(options_json ? options_json : "{}", 0, NULL);
+    json_t *options = json_loads(options_json ? options_json : "{}", 0, nullptr);
     const json_t *regions = json_object_get(options, "regions");
     in.regions_count = (uint32_t)MIN(json_array_size(regions), MEASURE_REGIONS_MAX);
     in.nodes = MIN((uint32_t)json_integer_at(options, "nodes"), NODES_MAX);

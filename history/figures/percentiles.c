@@ -46,7 +46,7 @@ struct latencies latencies_of(struct due_operations *d, struct latency_group g, 
     BISECT(size_t, first, 0, d->count, phase == PHASE_INTERVAL && d->ops[first].due_ns < when.start_ns);
     BISECT(size_t, end, first, d->count, d->ops[end].due_ns < when.end_ns);
     struct ranked_latency *greatest = arena_alloc(&d->sorted, (end - first + 1) * sizeof *greatest), *least = greatest;
-    struct latencies l = {0};
+    struct latencies l = {};
     bool is_range = false;
     for (const struct due_operation *op = d->ops + first; op < d->ops + end; op++) {
         if (!is_in_group(op, g) || !is_in_phase(op, when, phase)) continue;
@@ -112,7 +112,7 @@ uint64_t percentile_rank(uint64_t count, double permille) {
 }
 
 struct percentile latencies_percentile(const struct latencies *l, double permille) {
-    if (l->count == 0) return (struct percentile){0};
+    if (l->count == 0) return (struct percentile){};
     uint64_t rank = percentile_rank(l->count, permille);
     const struct ranked_latency *r = at_rank(l->greatest, l->ranked_count, rank);
     struct percentile p = {r->ns, at_rank(l->least, l->ranked_count, rank)->ns, .timeout = r->timeout};
@@ -133,7 +133,7 @@ static double quantile_of(const double *sorted, uint32_t count, double share) {
 }
 
 struct spread spread_of(double *values, uint32_t count) {
-    if (count == 0) return (struct spread){0};
+    if (count == 0) return (struct spread){};
     qsort(values, count, sizeof *values, order_double);
     return (struct spread){.count = count,
                            .min = values[0],

@@ -101,7 +101,7 @@ static void name_fault(const struct work *w, const struct fault_record *f, uint3
 static struct disturbance *list_disturbances(struct work *w, size_t *count) {
     const struct history *h = w->in->history;
     struct disturbance *all = xcalloc(h->faults_count + w->in->surges_count + (size_t)1, sizeof *all), *end = all;
-    struct leaders_seen seen = {0};
+    struct leaders_seen seen = {};
     w->out->has_single_faults = w->in->lists_faults && h->faults_count + w->in->surges_count <= SINGLE_FAULTS_MAX;
     for (const struct fault_record *f = h->faults; f && f < h->faults + h->faults_count; f++) {
         if (f->is_left_out) continue;

@@ -54,7 +54,7 @@ size_t operations_sent_late(const struct history *h, size_t sent) {
 
 /* For imports and runs of earlier releases. They dropped nothing, so all unsent requests follow the last sent one. */
 static struct unsent_requests estimate_unsent(const struct history *h, uint64_t main_ns) {
-    const struct unsent_requests none = {0};
+    const struct unsent_requests none = {};
     size_t sent = operations_sent(h, main_ns);
     if (h->loops || sent == 0) return none;
     uint64_t first_ns = h->intended_ns[0], last_ns = h->intended_ns[sent - 1];
@@ -179,7 +179,7 @@ static uint64_t refused_until_ns(const struct work *w, const struct due_operatio
 static const struct stream_op *last_sent_by(const struct work *w, const struct due_operation *r, uint64_t at_ns) {
     const struct stream *s = stream_of(w, r);
     BISECT(size_t, after, 0, s->count, w->h->invoke_ns[s->ops[after].op] <= at_ns);
-    return after ? &s->ops[after - 1] : NULL;
+    return after ? &s->ops[after - 1] : nullptr;
 }
 
 /* Returns for how much longer the stream stood still when the request became due. */
@@ -234,11 +234,11 @@ static void set_range(const struct work *w, struct due_operation *r, uint64_t qu
  * loop has no schedule that more clients could keep. */
 static void set_ranges(struct work *w) {
     const struct history *h = w->h;
-    struct map64 free_at = {0}; /* by client */
+    struct map64 free_at = {}; /* by client */
     struct due_operation *r = w->d->ops;
     for (uint32_t op = 0; op < h->count; op++) {
         uint32_t client = w->in->clients ? h->process[op] % w->in->clients : h->process[op];
-        uint64_t *free_ns = map64_put(&free_at, client, &(bool){0});
+        uint64_t *free_ns = map64_put(&free_at, client, &(bool){});
         uint64_t queued_ns = time_between(h->intended_ns[op], MIN(*free_ns, h->invoke_ns[op]));
         if (history_is_load(h, op)) set_range(w, r++, h->loops == LOOP_CLOSED ? 0 : queued_ns);
         *free_ns = h->complete_ns[op];

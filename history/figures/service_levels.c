@@ -74,7 +74,7 @@ static struct service_received service_of(const struct work *w, uint32_t region,
 }
 
 static void measure_regions(const struct work *w, uint32_t regions_count, struct service_level *level) {
-    struct served all = {0}, by_region[MEASURE_REGIONS_MAX] = {0};
+    struct served all = {}, by_region[MEASURE_REGIONS_MAX] = {};
     for (const struct due_operation *r = w->due->ops; r < w->due->ops + w->due->count; r++)
         served_count(&by_region[r->region], w->in, r, level->late_after_ns);
     for (uint32_t i = 0; i < MEASURE_REGIONS_MAX; i++) {
@@ -108,7 +108,7 @@ static void list_fault_kinds(struct work *w, struct measured *out) {
  *| 1 s. A run has this metric for its first 32 kinds of fault. */
 
 static void measure_served_in_faults(const struct work *w, uint32_t kind, struct service_level *level) {
-    struct served served = {0};
+    struct served served = {};
     size_t at = 0; /* it never goes back, since faults may overlap */
     for (uint32_t i = 0; i < w->in->history->faults_count; i++) {
         if (w->kind_of_fault[i] != kind) continue;
@@ -154,7 +154,7 @@ static void measure_outages_in_faults(const struct work *w, struct service_level
 static uint64_t recovered_ns(const struct due_operations *d, struct span calm, uint64_t late_after_ns) {
     const struct due_operation *first = d->ops + first_due_from(d, calm.start_ns), *next = first,
                                *end = d->ops + first_due_from(d, calm.end_ns);
-    struct served window = {0}; /* from `first` to `next` */
+    struct served window = {}; /* from `first` to `next` */
     uint64_t at_ns = MEASURE_NEVER;
     for (; first < end; first++) {
         for (; next < end && (window.due < RECOVERY_REQUESTS_MIN || next->due_ns < first->due_ns + RECOVERY_WINDOW_NS);

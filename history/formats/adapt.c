@@ -24,7 +24,7 @@ static void interpret_completion(struct history *h, uint32_t op) {
 
 /* Some checks recognize a history by the names in its table of functions. */
 static void forget_unused_functions(struct history *h) {
-    uint16_t number[FUNCTIONS_MAX] = {0};
+    uint16_t number[FUNCTIONS_MAX] = {};
     uint32_t kept = 0;
     for (uint32_t op = 0; op < h->count; op++) number[h->f[op]] = 1;
     for (uint32_t i = 0; i < h->custom_count; i++) {
@@ -88,13 +88,13 @@ static const char *plain_name(const char *name) {
 
 int history_rename(struct history *h, const struct renaming *rules, size_t count, struct error *e) {
     uint16_t renamed[FUNCTIONS_MAX];
-    uint32_t uses[FUNCTIONS_MAX] = {0};
+    uint32_t uses[FUNCTIONS_MAX] = {};
     bool changed = false;
     for (uint32_t op = 0; count && op < h->count; op++) uses[h->f[op]]++;
     for (uint16_t f = 0; f < FUNCTIONS_MAX; f++) {
-        const char *name = uses[f] ? history_function_name(h, f) : NULL, *to = name;
+        const char *name = uses[f] ? history_function_name(h, f) : nullptr, *to = name;
         for (size_t i = 0; name && i < count; i++)
-            if (strcasecmp(plain_name(rules[i].from), name) == 0) to = rules[i].to ? plain_name(rules[i].to) : NULL;
+            if (strcasecmp(plain_name(rules[i].from), name) == 0) to = rules[i].to ? plain_name(rules[i].to) : nullptr;
         renamed[f] = to ? history_function(h, to) : FUNCTION_DROPPED;
         if (renamed[f] == FUNCTION_NONE) return error_set(e, "more than 256 different operations");
         if (!name || renamed[f] == f) continue;

@@ -40,7 +40,7 @@ static void mark_values(const struct history *h, struct value v, uint64_t bits, 
     for (uint32_t i = 0; v.kind == VALUE_LIST && i < v.size; i++) mark_values(h, h->pool[v.first + i], bits, marks);
     if (!value_is_scalar(v)) return;
     uint64_t hash = value_hash(v);
-    if (bits == WAS_READ || map64_get(marks, hash)) *map64_put(marks, hash, NULL) |= bits;
+    if (bits == WAS_READ || map64_get(marks, hash)) *map64_put(marks, hash, nullptr) |= bits;
 }
 
 /* Counts the values that were read and have exactly these marks, and then forgets them. */
@@ -52,7 +52,7 @@ static uint32_t take_marked(const struct history *h, struct value v, uint64_t bi
     uint64_t hash = value_hash(v);
     const uint64_t *marked = map64_get(marks, hash);
     if (!marked || *marked != (WAS_READ | bits)) return 0;
-    *map64_put(marks, hash, NULL) = 0;
+    *map64_put(marks, hash, nullptr) = 0;
     return 1;
 }
 
@@ -67,8 +67,8 @@ struct evidence {
 
 /* `meanings` is by operation, and MEANS_EITHER for those in question. */
 static struct evidence weigh_reads(const struct history *h, const uint8_t *meanings, uint16_t f) {
-    struct evidence e = {0};
-    struct map64 marks = {0};
+    struct evidence e = {};
+    struct map64 marks = {};
     for (uint32_t op = 0; op < h->count; op++) {
         if (!is_reading(h, op) || h->status[op] != OP_OK) continue;
         mark_values(h, h->result[op], WAS_READ, &marks);

@@ -88,7 +88,7 @@ static bool read_key(struct events *ev, struct line *l) {
 }
 
 static void note(struct events *ev, const struct line *l) {
-    struct buffer text = {0};
+    struct buffer text = {};
     buffer_append(&text, l->event.f.data, l->event.f.size);
     if (line_at(ev, l, FIELD_VALUE)) {
         buffer_append(&text, " ", 1);
@@ -220,7 +220,7 @@ static bool take_map(struct edn_importer *in) {
 }
 
 static bool says(struct bytes text, const char *what) {
-    return memmem(text.data, text.size, what, strlen(what)) != NULL;
+    return memmem(text.data, text.size, what, strlen(what)) != nullptr;
 }
 
 static void take_mark(struct edn_importer *in, struct bytes comment) {
@@ -238,7 +238,7 @@ static int find_next(struct edn_importer *in, struct text *t, struct error *e) {
         in->events.line += text_newlines(start, t->at);
         size_t left = (size_t)(t->end - t->at);
         if (left && !text_begins_comment(t->at, t->end)) return 1;
-        const uint8_t *newline = left ? memchr(t->at, '\n', left) : NULL;
+        const uint8_t *newline = left ? memchr(t->at, '\n', left) : nullptr;
         if (!newline && !t->whole) {
             if (text_more(t, e) < 0) return -1;
             continue;

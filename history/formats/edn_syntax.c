@@ -60,7 +60,7 @@ static bool notes_in(struct json *j, uint32_t depth) {
         } else if (*j->at == '#' && j->end - j->at >= 2 && j->at[1] == '_') {
             if (depth == VALUE_DEPTH_MAX) return json_fail(j, "nested more than %u levels deep", VALUE_DEPTH_MAX);
             j->at += 2;
-            if (!form(&past, depth + 1, false, NULL)) return false;
+            if (!form(&past, depth + 1, false, nullptr)) return false;
         } else {
             return true;
         }
@@ -211,16 +211,16 @@ static bool other_number(struct walk *w, struct bytes text, struct value *out) {
 /* Returns the text of a boolean or a number in JSON, or no bytes. */
 static struct bytes atom_as_json(struct bytes text) {
     if (bytes_equal(text, bytes_str("true")) || bytes_equal(text, bytes_str("false"))) return text;
-    if (!begins_number(text)) return (struct bytes){0};
+    if (!begins_number(text)) return (struct bytes){};
     if (text.data[0] == '+') text = bytes_of(text.data + 1, text.size - 1);
     if (text.data[text.size - 1] == 'N' || text.data[text.size - 1] == 'M') text.size--;
     struct json_token t;
-    return json_next_token(&text, &t) && t.kind == JSON_TOKEN_NUMBER && !text.size ? t.text : (struct bytes){0};
+    return json_next_token(&text, &t) && t.kind == JSON_TOKEN_NUMBER && !text.size ? t.text : (struct bytes){};
 }
 
 /* Returns false unless the builder is exact, and JSON has this atom. */
 static bool exact_atom(struct walk *w, struct bytes text, struct value *out) {
-    struct bytes json = w->kinds && w->b->is_exact ? atom_as_json(text) : (struct bytes){0};
+    struct bytes json = w->kinds && w->b->is_exact ? atom_as_json(text) : (struct bytes){};
     if (json.size) *out = history_json(w->b->h, json);
     return json.size > 0;
 }
@@ -315,7 +315,7 @@ static bool form(struct walk *w, uint32_t depth, bool names, struct value *out) 
     case '#': j->at++; return dispatched(w, depth, out);
     case '\\': j->at++; return character(j, &text) && text_value(w, text, KIND_OTHER, out);
     case '\'': j->at++; return form(w, depth + 1, false, out);
-    case '^': j->at++; return form(&past, depth + 1, false, NULL) && form(w, depth + 1, false, out);
+    case '^': j->at++; return form(&past, depth + 1, false, nullptr) && form(w, depth + 1, false, out);
     default: return atom(w, names, out);
     }
 }
@@ -331,7 +331,7 @@ bool edn_skip(struct json *j, struct bytes *raw) {
     if (!edn_space(j)) return false;
     const uint8_t *start = j->at;
     size_t decoded_size = j->decoded.size;
-    if (!form(&past, 0, false, NULL)) return false;
+    if (!form(&past, 0, false, nullptr)) return false;
     j->decoded.size = decoded_size; /* nobody holds what was decoded in there */
     *raw = bytes_of(start, (size_t)(j->at - start));
     return true;

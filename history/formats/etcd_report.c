@@ -204,7 +204,7 @@ static const char *add_operation(struct report *r, struct value operation) {
                !is(r, input, "Type", "defragment")) {
         return "the Type of the Input is not known";
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Returns the last revision among the events. */
@@ -247,15 +247,15 @@ static const char *add_watch(struct report *r, struct value watch) {
         c.begin_ns = c.end_ns;
         c.argument = continues;
     }
-    return NULL;
+    return nullptr;
 }
 
 typedef const char *converter(struct report *r, struct value object); /* returns what is wrong, or NULL */
 
 static int read_objects(struct report *r, struct bytes all, const char *path, converter *convert, struct error *e) {
-    struct json j = {0};
+    struct json j = {};
     struct value_builder values = {.h = r->in};
-    const char *wrong = NULL;
+    const char *wrong = nullptr;
     const uint8_t *place = all.data;
     json_start(&j, all);
     for (json_space(&j); j.at < j.end && !wrong; json_space(&j)) {
@@ -278,7 +278,7 @@ static int read_objects(struct report *r, struct bytes all, const char *path, co
 static int read_file(struct report *r, const char *folder, const char *client, const char *name, converter *convert,
                      struct error *e) {
     char *path = xformat("%s/%s/%s", folder, client, name);
-    struct buffer all = {0};
+    struct buffer all = {};
     FILE *file = fopen(path, "re");
     int rc = file || errno == ENOENT ? 0 : error_set(e, "cannot open %s: %s", path, strerror(errno));
     uint8_t piece[4096];
@@ -329,7 +329,7 @@ bool history_is_etcd_report(const char *folder) {
 }
 
 int etcd_report_read(const char *folder, struct history *h, struct import_result *result, struct error *e) {
-    struct dirent **clients = NULL;
+    struct dirent **clients = nullptr;
     int count = scandir(folder, &clients, is_client, versionsort), rc = 0;
     if (count < 0) return error_set(e, "cannot read %s: %s", folder, strerror(errno));
     struct report r = {.h = h, .in = history_new()};

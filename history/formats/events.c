@@ -168,7 +168,7 @@ static struct process_state *new_state_of(struct events *ev, uint32_t process) {
     uint64_t *index = map64_put(&ev->rest_of, process, &fresh);
     if (fresh) {
         ARRAY_ROOM(ev->rest, ev->rest_count, ev->rest_capacity);
-        ev->rest[ev->rest_count] = (struct process_state){0};
+        ev->rest[ev->rest_count] = (struct process_state){};
         *index = ev->rest_count++;
     }
     return &ev->rest[*index];
@@ -511,7 +511,7 @@ static struct bytes fault_named(const struct history *h, struct bytes f, bool *s
             return bytes_str("kill");
     *starts = start;
     if (start || bytes_equal(f, bytes_str("stop"))) return bytes_str("nemesis");
-    return bytes_of(NULL, 0);
+    return bytes_of(nullptr, 0);
 }
 
 /* Jepsen writes each action of a nemesis down twice, when it is asked for and when it is done. A fault lasts from the
@@ -526,7 +526,7 @@ bool events_jepsen_fault(struct events *ev, const struct event *event, uint32_t 
     if (!name.size) return false;
     uint32_t last = h->faults_count;
     while (last > 0 && !bytes_equal(history_text_bytes(h, h->faults[last - 1].name), name)) last--;
-    struct fault_record *fault = last > 0 ? &h->faults[last - 1] : NULL;
+    struct fault_record *fault = last > 0 ? &h->faults[last - 1] : nullptr;
     bool open = fault && fault->end_ns == UINT64_MAX;
     if (!starts) {
         if (open || (fault && ev->stopping == last)) fault->end_ns = time_ns;

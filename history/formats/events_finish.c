@@ -199,7 +199,7 @@ void events_number_processes(struct events *ev) {
 
     h->first_alias = next;
     h->aliases = (void *)ev->aliases.data;
-    ev->aliases = (struct buffer){0};
+    ev->aliases = (struct buffer){};
     for (uint32_t i = 0; i < ev->added_processes; i++) {
         if (!numbers[i]) continue;
         numbers[i] = next++;

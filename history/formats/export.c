@@ -89,7 +89,7 @@ static void put_node(struct exporter *x, uint8_t node) {
 /* Whether a name in quotes is an integer, as in {"1": 5}. An import for built-in models takes it for that number. */
 static bool is_integer_name(struct bytes name) {
     char *digits = xformat("%.*s", (int)name.size - 2, name.data + 1),
-         *again = xformat("%lld", strtoll(digits, NULL, 10));
+         *again = xformat("%lld", strtoll(digits, nullptr, 10));
     bool is_integer = strcmp(digits, again) == 0;
     free(digits);
     free(again);
@@ -323,7 +323,7 @@ int history_export_short(const struct history *h, const struct run_models *model
 
 static bool is_deep(const struct history *h, struct value v, uint32_t depth) {
     bool deep = depth == VALUE_DEPTH_MAX;
-    struct bytes json = v.kind == VALUE_JSON ? history_text_bytes(h, v.string) : (struct bytes){0};
+    struct bytes json = v.kind == VALUE_JSON ? history_text_bytes(h, v.string) : (struct bytes){};
     for (struct json_token t; !deep && json_next_token(&json, &t); deep = depth == VALUE_DEPTH_MAX)
         depth += (uint32_t)json_depth_change(t);
     for (uint32_t i = 0; !deep && v.kind == VALUE_LIST && i < v.size; i++)
@@ -344,5 +344,5 @@ int history_export_with_models(const struct history *h, const struct run_models 
 }
 
 int history_export(const struct history *h, enum history_format format, FILE *out, struct error *e) {
-    return history_export_with_models(h, NULL, format, out, e);
+    return history_export_with_models(h, nullptr, format, out, e);
 }

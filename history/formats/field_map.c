@@ -35,7 +35,7 @@ const char *const field_role_names[FIELD_ROLES] = {
 };
 
 static int refuse_name(const char *text, struct error *e) {
-    struct buffer names = {0};
+    struct buffer names = {};
     for (size_t i = 0; i < FIELD_ROLES; i++) buffer_printf(&names, "%s%s", i ? ", " : "", field_role_names[i]);
     error_set(
         e, "--field %.100s: write NAME=FIELD, such as value=v. FIELD is the name in your file, and NAME is one of %s",
@@ -58,7 +58,7 @@ static bool parse_name(const char *text, size_t size, struct field_rule *rule) {
 
 /* Splits "latency*1000". */
 static bool take_factor(struct field_rule *rule) {
-    char *star = rule->role == RULE_DURATION ? strchr(rule->source, '*') : NULL;
+    char *star = rule->role == RULE_DURATION ? strchr(rule->source, '*') : nullptr;
     struct decimal d;
     rule->factor = 1;
     if (!star) return true;
@@ -134,12 +134,12 @@ const char *field_map_source(const struct field_map *m, enum field_role role) {
 /* Returns the rest of a rule's source if it begins with the path, or else NULL. In both, "*" matches any one step. */
 static const char *after_path(const char *source, struct bytes path) {
     for (size_t i = 0; i < path.size;) {
-        if (!*source || *source == '+') return NULL;
+        if (!*source || *source == '+') return nullptr;
         if (*source == '*' || path.data[i] == '*') {
             source += strcspn(source, ".+");
             while (i < path.size && path.data[i] != '.') i++;
         } else if (tolower((uint8_t)*source++) != tolower(path.data[i++])) {
-            return NULL;
+            return nullptr;
         }
     }
     return source;
@@ -179,7 +179,7 @@ bool field_word_is_flag(struct bytes word) {
 
 /* After a mismatch, the last "*" takes one more byte. */
 static bool matches_pattern(struct bytes word, const char *pattern) {
-    const char *after_star = NULL;
+    const char *after_star = nullptr;
     for (size_t i = 0, star_end = 0; i < word.size;) {
         if (*pattern == '*')
             after_star = ++pattern, star_end = i;

@@ -28,11 +28,11 @@ static struct record_text find_source(struct rewriter *w, const struct field_rul
         struct bytes text = is_name ? record_word(part) : part.raw.data ? part.raw : bytes_str(w->edn ? "nil" : "null");
         buffer_printf(out, "%s", out->size ? (is_name ? "/" : ",") : (is_name ? "\"" : "["));
         buffer_append(out, text.data, text.size);
-        any |= part.raw.data != NULL;
+        any |= part.raw.data != nullptr;
         at += strcspn(at, "+");
     }
     buffer_printf(out, "%s", is_name ? "\"" : "]");
-    return (struct record_text){bytes_of(any ? out->data : NULL, out->size), w->edn};
+    return (struct record_text){bytes_of(any ? out->data : nullptr, out->size), w->edn};
 }
 
 /* Sets *out to the first value that the rules for this operation give. Returns whether there is such a rule. */
@@ -44,7 +44,7 @@ static bool apply_rules(struct rewriter *w, enum field_role role, struct bytes o
         has_rule = w->applied[i] = true;
         if (!field_rule_is_path(rule) || (w->matched[i] && record_kind(*out) != RECORD_NULL)) continue;
         struct record_text found = find_source(w, rule);
-        w->matched[i] |= found.raw.data != NULL;
+        w->matched[i] |= found.raw.data != nullptr;
         if (found.raw.data && record_kind(*out) == RECORD_NULL) *out = found;
     }
     return has_rule;
@@ -122,7 +122,7 @@ static enum field_role type_of(struct rewriter *w, const char *name, struct reco
 #define UNEXPLAINED_BYTES_MAX 60u
 
 static void note_unexplained(struct rewriter *w, struct record_text outcome) {
-    struct buffer text = {0};
+    struct buffer text = {};
     bool fresh = false;
     if (w->unexplained.count < UNEXPLAINED_MAX) map64_put(&w->unexplained, hash_bytes(outcome.raw, 0), &fresh);
     if (!fresh) return;
@@ -166,7 +166,7 @@ static enum field_role meaning_of_other_fields(struct rewriting *r) {
         struct record_text field =
             role < 0 ? record_fields_find(&r->w->fields, bytes_str(name)) : value_of(r, (enum field_role)role);
         struct bytes word = record_word(field);
-        r->w->matched[rule - m->rules] |= field.raw.data != NULL;
+        r->w->matched[rule - m->rules] |= field.raw.data != nullptr;
 
         bool is_set = record_kind(field) != RECORD_NULL && word.size && !field_name_is(word, "false");
         enum field_role said = meaning_of(r->w, name, field, is_set);
@@ -190,7 +190,7 @@ static enum field_role set_type(struct rewriting *r) {
     if (type == RULE_OK) type = outcome_of(r);
     if (type == FIELD_ROLES) return type;
     if (type != RULE_OK && (type != stated || type == RULE_ABSENT)) { /* then its result says no more than that */
-        r->values[RULE_RESULT].raw.data = NULL;
+        r->values[RULE_RESULT].raw.data = nullptr;
         r->is_mapped[RULE_RESULT] = true;
     }
 
@@ -306,7 +306,7 @@ bool rewrite_record(struct rewriter *w, struct record_text record, struct waitin
     }
     if (r.values[RULE_DURATION].raw.data) apply_duration(&r);
     if (r.values[RULE_START].raw.data) { /* a whole operation has no time */
-        r.values[RULE_TIME].raw.data = NULL;
+        r.values[RULE_TIME].raw.data = nullptr;
         r.is_mapped[RULE_TIME] = true;
     }
 

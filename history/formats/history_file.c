@@ -23,7 +23,7 @@ struct history_file *history_file_at(const char *path) {
     struct history_file *f = xcalloc(1, sizeof *f);
     bool standard_input = strcmp(path, "-") == 0;
     f->name = xstrdup(standard_input ? "standard input" : path);
-    f->path = standard_input ? NULL : xstrdup(path);
+    f->path = standard_input ? nullptr : xstrdup(path);
     f->place = NOT_READ_YET;
     f->fd = f->kept_fd = -1;
     return f;
@@ -76,11 +76,11 @@ static int open_text(struct history_file *f, struct text *t, struct error *e) {
         *t = text_in_memory(bytes_of(f->text.data, f->text.size), f->name);
         return 0;
     }
-    struct stat about = {0};
+    struct stat about = {};
     f->fd = open_descriptor(f, &about, e);
     if (f->fd < 0) return -1;
 
-    FILE *copy = NULL;
+    FILE *copy = nullptr;
     if (f->place == NOT_READ_YET && f->path && S_ISREG(about.st_mode)) {
         f->place = AT_PATH;
         f->first = about;
@@ -145,7 +145,7 @@ void text_note_ignored(const struct text *t, bool is_cut_short, struct history *
 /* Only times can relate the events of different files, unless the user says that the files follow one another. */
 static int import_several(struct text *t, struct import_options o, struct history *h, struct import_result *result,
                           struct error *e) {
-    struct field_map fields = o.fields ? *o.fields : (struct field_map){0};
+    struct field_map fields = o.fields ? *o.fields : (struct field_map){};
     if (!field_map_has(&fields, RULE_ORDER) && field_map_add(&fields, "order=time", e)) return -1;
     o.fields = &fields;
     t->files = t->file;
@@ -199,7 +199,7 @@ static void quote_lines(struct history_file *f, const uint32_t *lines, size_t co
     struct error ignored;
     struct text t;
     struct bytes line;
-    struct buffer quote = {0};
+    struct buffer quote = {};
     int depth = 0;
     bool ended;
     size_t next = 0;

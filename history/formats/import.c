@@ -28,7 +28,7 @@ bool history_format_find(const char *name, enum history_format *format) {
 }
 
 static bool contains(struct bytes text, const char *part) {
-    return memmem(text.data, text.size, part, strlen(part)) != NULL;
+    return memmem(text.data, text.size, part, strlen(part)) != nullptr;
 }
 
 static const uint8_t *behind_blanks(const uint8_t *at, const uint8_t *end) {
@@ -67,7 +67,7 @@ static bool is_store_log(struct bytes begin) {
     const uint8_t *at = begin.data, *end = begin.data + begin.size;
     if (!contains(begin, ":f :get,") && !contains(begin, ":f :put,")) return false;
     if (!contains(begin, ":key \"") || contains(begin, ";; harrow:")) return false;
-    while ((at = memmem(at, (size_t)(end - at), value, sizeof value - 1)) != NULL) {
+    while ((at = memmem(at, (size_t)(end - at), value, sizeof value - 1)) != nullptr) {
         at += sizeof value - 1;
         if (at < end && *at != '"' && *at != 'n') return false; /* nil */
     }
@@ -78,7 +78,7 @@ static bool is_store_log(struct bytes begin) {
  * begin either. */
 static enum history_format guess(struct bytes begin) {
     const uint8_t *end = begin.data + begin.size, *at = behind_comments(begin.data, end);
-    const uint8_t *newline = at < end ? memchr(at, '\n', (size_t)(end - at)) : NULL;
+    const uint8_t *newline = at < end ? memchr(at, '\n', (size_t)(end - at)) : nullptr;
     if (text_is_event(bytes_of(at, (size_t)((newline ? newline : end) - at)))) return FORMAT_JEPSEN_TXT;
     bool log = at < end && !strchr("{[(#:", *at) && contains(begin, "jepsen");
     if (log && (contains(begin, "jepsen.util - ") || contains(begin, "jepsen.core - "))) return FORMAT_PORCUPINE_ETCD;

@@ -313,7 +313,7 @@ struct line {
 
 static inline void line_start(struct line *l) {
     l->event.type = EVENT_INVOKE;
-    l->event.key.data = NULL;
+    l->event.key.data = nullptr;
     l->event.value = VALUE_OF_NIL;
     l->seen = 0;
     l->nemesis = l->key_is_number = false;

@@ -184,7 +184,7 @@ static int import_object(struct events *ev, struct text *t, struct error *e) {
     struct json *j = &ev->json;
     uint32_t pool_count = ev->h->pool_count;
     bool rewrites = ev->rewrites;
-    struct bytes raw = {0};
+    struct bytes raw = {};
     struct line l;
     for (;;) {
         json_start(j, bytes_of(t->at, (size_t)(t->end - t->at)));

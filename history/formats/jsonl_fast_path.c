@@ -49,20 +49,20 @@ static const uint8_t *long_number(const uint8_t *at, uint64_t n, uint64_t *out) 
     uint64_t digits, ends;
     uint32_t left = DIGITS_MAX - 8;
     while ((ends = non_digits(digits = load(at) ^ EACH('0'))) == 0) {
-        if (left < 8) return NULL;
+        if (left < 8) return nullptr;
         left -= 8;
         n = n * 100000000 + digits_value(digits);
         at += 8;
     }
     uint32_t bits = (uint32_t)__builtin_ctzll(ends) & ~UINT32_C(7), count = bits / 8;
     *out = n * tens[count] + digits_value(digits << (56 - bits) << 8);
-    return count <= left ? at + count : NULL;
+    return count <= left ? at + count : nullptr;
 }
 
 static inline const uint8_t *number(const uint8_t *at, uint64_t *out) {
     uint64_t digits = load(at) ^ EACH('0'), ends = non_digits(digits);
     uint32_t bits = ends ? (uint32_t)__builtin_ctzll(ends) & ~UINT32_C(7) : 64; /* 8 for each digit */
-    if (bits == 0 || (bits > 8 && (digits & 0xff) == 0)) return NULL;
+    if (bits == 0 || (bits > 8 && (digits & 0xff) == 0)) return nullptr;
     uint64_t n = digits_value(digits << (64 - bits));
     if (bits == 64) return long_number(at + 8, n, out);
     *out = n;
@@ -74,7 +74,7 @@ static inline const uint8_t *integer(const uint8_t *at, int64_t *out) {
     uint64_t magnitude = 0;
     at = number(at + negative, &magnitude);
     *out = (int64_t)(negative ? 0 - magnitude : magnitude);
-    return magnitude <= INT64_MAX ? at : NULL;
+    return magnitude <= INT64_MAX ? at : nullptr;
 }
 
 /* Sets the top bit of each quote, backslash and control character. Only the lowest set bit is reliable. */
@@ -90,7 +90,7 @@ static inline const uint8_t *string(const uint8_t *at, struct bytes *out) {
     while ((ends = string_ends(load(at))) == 0) at += 8;
     at += __builtin_ctzll(ends) / 8;
     *out = bytes_of(start, (size_t)(at - start));
-    return *at == '"' ? at + 1 : NULL;
+    return *at == '"' ? at + 1 : nullptr;
 }
 
 /* Reads a short list of integers and nulls. `at` is after the opening bracket. */
@@ -98,7 +98,7 @@ static const uint8_t *flat_list(struct history *h, const uint8_t *at, struct val
     struct value elements[LIST_ELEMENTS_MAX];
     uint32_t count = 0;
     do {
-        if (count == LIST_ELEMENTS_MAX) return NULL;
+        if (count == LIST_ELEMENTS_MAX) return nullptr;
         at = skip_spaces(at);
         elements[count] = VALUE_OF_NIL;
         if (MATCHES(at, "null")) {
@@ -106,12 +106,12 @@ static const uint8_t *flat_list(struct history *h, const uint8_t *at, struct val
         } else {
             elements[count].kind = VALUE_INT;
             at = integer(at, &elements[count].integer);
-            if (!at) return NULL;
+            if (!at) return nullptr;
         }
         count++;
         at = skip_spaces(at);
     } while (*at++ == ',');
-    if (at[-1] != ']' || h->pool_count > UINT32_MAX / 2) return NULL;
+    if (at[-1] != ']' || h->pool_count > UINT32_MAX / 2) return nullptr;
     *out = history_list(h, elements, count);
     return at;
 }
@@ -124,11 +124,11 @@ static const uint8_t *list(struct events *ev, const uint8_t *at, struct value *o
     ev->json.at = at - 1;
     ev->json.end = newline;
     ev->json.decoded.size = 0;
-    return json_value(&ev->json, &ev->values, out) ? ev->json.at : NULL;
+    return json_value(&ev->json, &ev->values, out) ? ev->json.at : nullptr;
 }
 
 static inline const uint8_t *name(const uint8_t *at, struct bytes *out) {
-    return *at == '"' ? string(at + 1, out) : NULL;
+    return *at == '"' ? string(at + 1, out) : nullptr;
 }
 
 /* A list or a string. */
@@ -136,7 +136,7 @@ static const uint8_t *long_value(struct events *ev, const uint8_t *at, struct li
     struct bytes text;
     if (*at == '[') return list(ev, at + 1, &l->event.value);
     at = string(at + 1, &text);
-    if (!at || ev->h->strings.count == UINT32_MAX - 1) return NULL;
+    if (!at || ev->h->strings.count == UINT32_MAX - 1) return nullptr;
     l->event.value = (struct value){.kind = VALUE_STRING, .string = events_intern(ev, text)};
     return at;
 }
@@ -145,7 +145,7 @@ static inline const uint8_t *value(struct events *ev, const uint8_t *at, struct 
     if (*at == '[' || *at == '"') return long_value(ev, at, l);
     if (*at == 'n') {
         l->event.value = VALUE_OF_NIL;
-        return MATCHES(at, "null") ? at + 4 : NULL;
+        return MATCHES(at, "null") ? at + 4 : nullptr;
     }
     int64_t n = 0;
     at = integer(at, &n);
@@ -157,7 +157,7 @@ static inline const uint8_t *key(const uint8_t *at, struct line *l) {
     int64_t ignored;
     if (*at == '"') return string(at + 1, &l->event.key);
     const uint8_t *past = integer(at, &ignored);
-    if (!past) return NULL;
+    if (!past) return nullptr;
     memcpy(l->key_digits, at, (size_t)(past - at));
     l->event.key = bytes_of(l->key_digits, (size_t)(past - at));
     l->key_is_number = true;
@@ -167,7 +167,7 @@ static inline const uint8_t *key(const uint8_t *at, struct line *l) {
 static inline const uint8_t *process(const uint8_t *at, struct line *l) {
     uint64_t n;
     at = number(at, &n);
-    if (!at || n > UINT32_MAX) return NULL;
+    if (!at || n > UINT32_MAX) return nullptr;
     l->event.process = (uint32_t)n;
     return at;
 }
@@ -181,7 +181,7 @@ static inline const uint8_t *type(const uint8_t *at, struct line *l) {
         l->event.type = EVENT_OK;
         return at + 4;
     }
-    if (!MATCHES(at, "\"fail\"") && !MATCHES(at, "\"info\"")) return NULL;
+    if (!MATCHES(at, "\"fail\"") && !MATCHES(at, "\"info\"")) return nullptr;
     l->event.type = at[1] == 'f' ? EVENT_FAIL : EVENT_INFO;
     return at + 6;
 }
@@ -234,14 +234,14 @@ static const uint8_t *read_known_shape(const struct fast_path *fast, struct even
     const struct joint *next = fast->begin.joints;
     for (;;) {
         const struct joint *x = next++;
-        if (!joint_matches(at, x)) return NULL;
+        if (!joint_matches(at, x)) return nullptr;
         at += x->size;
         switch (x->field) {
         case FIELD_PROCESS: at = process(at, l); break;
         case FIELD_TYPE: {
             at = type(at, l);
             const struct shape *rest = &fast->rest[l->event.type];
-            if (fast->begin.seen & rest->seen) return NULL;
+            if (fast->begin.seen & rest->seen) return nullptr;
             l->seen = fast->begin.seen | rest->seen;
             next = rest->joints;
             break;
@@ -253,7 +253,7 @@ static const uint8_t *read_known_shape(const struct fast_path *fast, struct even
         case JOINT_END: return at;
         default: at = raw(at, &l->raw[x->field]); break;
         }
-        if (!at) return NULL;
+        if (!at) return nullptr;
     }
 }
 
@@ -265,15 +265,15 @@ static const uint8_t *next_field(struct events *ev, const uint8_t *at, uint8_t f
         at = skip_spaces(at + 1);
         at += *at == '\r';
         *field = JOINT_END;
-        return *at == '\n' ? at + 1 : NULL;
+        return *at == '\n' ? at + 1 : nullptr;
     }
-    if (*at != first) return NULL;
+    if (*at != first) return nullptr;
     at = skip_spaces(at + 1);
-    if (*at != '"') return NULL;
+    if (*at != '"') return nullptr;
     at = string(at + 1, &name);
-    if (!at) return NULL;
+    if (!at) return nullptr;
     at = skip_spaces(at);
-    if (*at != ':') return NULL;
+    if (*at != ':') return nullptr;
     *field = line_field_of(ev, name);
     return skip_spaces(at + 1);
 }
@@ -288,21 +288,21 @@ static void shape_add(struct shape *s, const uint8_t *at, size_t size, uint32_t 
 
 static const uint8_t *read_and_learn_shape(struct fast_path *fast, struct events *ev, const uint8_t *at,
                                            struct line *l) {
-    struct shape begin = {0}, rest = {0}, *part = &begin;
+    struct shape begin = {}, rest = {}, *part = &begin;
     line_start(l);
     for (uint8_t first = '{';; first = ',') {
         const uint8_t *start = at;
         uint32_t field, bit;
         at = next_field(ev, at, first, &field);
-        if (!at) return NULL;
+        if (!at) return nullptr;
         shape_add(part, start, (size_t)(at - start), field);
         if (field == JOINT_END) break;
         bit = field == JOINT_OTHER ? 0 : UINT32_C(1) << field;
-        if (l->seen & bit) return NULL;
+        if (l->seen & bit) return nullptr;
         l->seen |= bit;
         part->seen |= bit;
         at = field_value(ev, at, field, l);
-        if (!at) return NULL;
+        if (!at) return nullptr;
         if (field == FIELD_TYPE) part = &rest;
     }
     if (part == &begin || begin.too_long || rest.too_long) return at;

@@ -138,7 +138,7 @@ bool line_number(struct events *ev, const struct line *l, uint32_t field, uint64
 }
 
 bool line_name(struct events *ev, const struct line *l, uint32_t field, struct bytes *out) {
-    *out = bytes_of(NULL, 0);
+    *out = bytes_of(nullptr, 0);
     if (!line_at(ev, l, field)) return true;
     return (ev->kinds ? edn_name(&ev->json, out) : json_string_token(&ev->json, out)) || fail_field(ev, field);
 }
@@ -151,7 +151,7 @@ static bool is_true(const struct line *l, enum field field) {
  * string of JSON text. The scanner is at the field. */
 static bool read_exact_value(struct events *ev, struct bytes text, struct value *out) {
     if (ev->kinds && !edn_name(&ev->json, &text)) return false;
-    struct json inner = {0};
+    struct json inner = {};
     json_start(&inner, text);
     bool read =
         (json_exact_value(&inner, &ev->values, out) && json_done(&inner)) || json_fail(&ev->json, "%s", inner.why.text);
@@ -336,7 +336,7 @@ bool line_import_json(struct events *ev, struct line *l, uint32_t pool_count) {
     if (!record && !events_time(ev, line_has(l, FIELD_TIME), &l->event.time_ns)) return false;
     if (l->nemesis) return nemesis(ev, l);
     if (!line_has(l, FIELD_KEY))
-        l->event.key.data = NULL;
+        l->event.key.data = nullptr;
     else if (!events_key_kind(ev, l->event.key, l->key_is_number))
         return false;
     return line_record(ev, l, pool_count);

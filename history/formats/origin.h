@@ -64,5 +64,5 @@ static inline uint64_t value_hash(struct value v) {
 }
 
 static inline struct record_text origin_record(const struct history *h, uint32_t id) {
-    return (struct record_text){id == NO_STRING ? bytes_of(NULL, 0) : history_text_bytes(h, id), h->origin->edn};
+    return (struct record_text){id == NO_STRING ? bytes_of(nullptr, 0) : history_text_bytes(h, id), h->origin->edn};
 }

@@ -18,7 +18,7 @@ static void skip_blanks(struct json *j) {
 static bool find_logged(struct events *ev, struct bytes line) {
     struct json *j = &ev->json;
     static const char *const loggers[] = {"jepsen.util", "jepsen.print"};
-    const uint8_t *first = NULL;
+    const uint8_t *first = nullptr;
     json_start(j, line);
     for (size_t i = 0; i < sizeof loggers / sizeof *loggers; i++) {
         const uint8_t *at =
@@ -30,7 +30,7 @@ static bool find_logged(struct events *ev, struct bytes line) {
     skip_blanks(j);
     if (j->at < j->end && *j->at == '-') j->at++;
     skip_blanks(j);
-    const uint8_t *close = j->at < j->end && *j->at == '[' ? memchr(j->at, ']', (size_t)(j->end - j->at)) : NULL;
+    const uint8_t *close = j->at < j->end && *j->at == '[' ? memchr(j->at, ']', (size_t)(j->end - j->at)) : nullptr;
     if (close && text_is_event(bytes_of(close + 1, (size_t)(j->end - close) - 1))) {
         history_caveat(ev->h, "the text in brackets before each client was ignored");
         j->at = close + 1;
@@ -233,8 +233,8 @@ static bool is_not_greater(const struct pieces *p, struct piece piece, uint32_t 
 /* Returns the key's piece that the text begins with, or NULL. It is the greatest that is not greater than the text. */
 static const struct piece *first_piece(const struct pieces *p, uint32_t key, struct bytes text) {
     BISECT(size_t, at, 0, p->count, is_not_greater(p, p->all[at], key, text));
-    if (at == 0 || p->all[at - 1].key != key) return NULL;
-    return text_begins_with(text, history_text_bytes(p->h, p->all[at - 1].string)) ? &p->all[at - 1] : NULL;
+    if (at == 0 || p->all[at - 1].key != key) return nullptr;
+    return text_begins_with(text, history_text_bytes(p->h, p->all[at - 1].string)) ? &p->all[at - 1] : nullptr;
 }
 
 /* The pieces of a string in a row; what is no piece stays one element, which nobody wrote. "" is nothing, as is a key
@@ -257,8 +257,8 @@ static struct value taken_apart(const struct pieces *p, struct history *h, uint3
 }
 
 int split_appended_strings(struct history *h, const char *name, struct error *e) {
-    struct pieces p = {0};
-    struct buffer row = {0};
+    struct pieces p = {};
+    struct buffer row = {};
     bool grows = false;
     for (uint32_t op = 0; op < h->count; op++) grows |= h->f[op] == OP_APPEND;
     if (grows) collect_pieces(&p, h);

@@ -30,7 +30,7 @@ struct bytes record_word(struct record_text r) {
 }
 
 bool record_time(struct record_text r, long double *out) {
-    struct decimal d = {0};
+    struct decimal d = {};
     if (!decimal_date(record_word(r), &d.digits) && (!decimal_of(record_word(r), &d) || d.negative)) return false;
     uint64_t whole = decimal_times(&d, 1), billionths = decimal_times(&d, NS_PER_S);
     *out = (long double)whole + (billionths == UINT64_MAX ? 0 : (long double)(billionths % NS_PER_S) / NS_PER_S);
@@ -49,7 +49,7 @@ void record_each(struct record_text r, record_visitor *visit, void *context) {
     if (kind < RECORD_LIST) return;
     struct bytes text = without_tag(r);
     struct record_text name = r, part = r;
-    struct json j = {0};
+    struct json j = {};
     json_start(&j, text);
     j.at++;
 
@@ -125,9 +125,9 @@ struct record_text record_fields_find(const struct record_fields *fields, struct
 }
 
 struct bytes record_variant(struct record_text r) {
-    struct record_fields fields = {0};
+    struct record_fields fields = {};
     record_split(r, &fields);
-    struct bytes name = fields.count == 1 ? fields.all[0].name : bytes_of(NULL, 0);
+    struct bytes name = fields.count == 1 ? fields.all[0].name : bytes_of(nullptr, 0);
     free(fields.all);
     return name;
 }

@@ -24,7 +24,7 @@ static bool read_time(struct events *ev, const struct line *l, enum field field,
     struct bytes text = l->raw[field];
     const uint8_t *quote = memchr(text.data, '"', text.size), *last = text.data + text.size - 1;
     if (quote && quote < last) text = bytes_of(quote + 1, (size_t)(last - quote) - 1);
-    *out = (struct decimal){0};
+    *out = (struct decimal){};
     if (decimal_date(text, &out->digits) || (decimal_of(text, out) && !out->negative)) return true;
     return json_fail(&ev->json, "\"%s\" must be a time from 0 on: nanoseconds, seconds with a fraction, or a date",
                      name);
@@ -84,7 +84,7 @@ static bool import_event(struct events *ev, const struct record *r, const struct
 
 /* With a coarse clock, several operations of a process can begin and end at one time. */
 static void note_ties(struct history *h) {
-    struct map64 last = {0}; /* by process: its last operation */
+    struct map64 last = {}; /* by process: its last operation */
     bool tie = false, first;
     for (uint32_t op = 0; op < h->count && !tie; op++) {
         uint64_t *before = map64_put(&last, h->process[op], &first);

@@ -9,10 +9,10 @@ struct rewriter *rewriter_new(struct events *ev, const struct import_options *o,
                               void *importer) {
     const struct field_map *map = &ev->h->origin->fields;
     ev->rewrites = map->count || o->keeps_records || o->visit;
-    if (!ev->rewrites) return NULL;
+    if (!ev->rewrites) return nullptr;
     struct rewriter *w = xmalloc(sizeof *w);
     *w = (struct rewriter){
-        map, ev->kinds != NULL, o->keeps_records, field_map_says(map, RULE_ORDER, "time"), import, importer, o};
+        map, ev->kinds != nullptr, o->keeps_records, field_map_says(map, RULE_ORDER, "time"), import, importer, o};
     w->h = ev->h;
     buffer_reserve(&w->path, 1); /* a name may be empty */
     return w;

@@ -19,7 +19,7 @@ static struct surveyed_field *field_of(struct survey *s, const char *path) {
     for (uint32_t i = 0; i < s->count; i++)
         if (strcmp(s->fields[i].path, path) == 0) return &s->fields[i];
     s->has_more_fields = s->count == SURVEY_FIELDS_MAX;
-    if (s->has_more_fields) return NULL;
+    if (s->has_more_fields) return nullptr;
     int role = history_name_index(line_field_names[line_field_named(bytes_str(path))], field_role_names, RULE_FOUND);
     s->fields[s->count] = (struct surveyed_field){xstrdup(path), role < 0 ? FIELD_ROLES : (enum field_role)role};
     return &s->fields[s->count++];
@@ -41,7 +41,7 @@ static void add_sample(struct surveyed_field *field, struct bytes text) {
         if (field->hashes[i] == hash) return;
     field->has_more_values = field->samples_count == SURVEY_SAMPLES_MAX;
     if (field->has_more_values) return;
-    struct buffer sample = {0};
+    struct buffer sample = {};
     text_excerpt(text, TEXT_BYTES_MAX, &sample);
     field->hashes[field->samples_count] = hash;
     field->samples[field->samples_count++] = buffer_text(&sample);
@@ -92,12 +92,12 @@ struct survey *survey_file(struct history_file *f, enum history_format format, c
     struct walk w = {xcalloc(1, sizeof *w.survey)};
     struct history *unused = history_new();
     const struct import_options o = {format, rules, .visit = visit_record, .context = &w};
-    int rc = history_file_import(f, &o, unused, NULL, &(struct error){""});
+    int rc = history_file_import(f, &o, unused, nullptr, &(struct error){""});
     history_free(unused);
     buffer_free(&w.path);
     if (w.survey->count && (rc == 0 || w.survey->records == SURVEY_RECORDS_MAX)) return w.survey;
     survey_free(w.survey);
-    return NULL;
+    return nullptr;
 }
 
 void survey_free(struct survey *s) {

@@ -31,7 +31,7 @@ static ssize_t read_file(struct source *s, uint8_t *to, size_t size_bytes, struc
     ssize_t n;
     do n = read(s->fd, to, size_bytes);
     while (n < 0 && errno == EINTR);
-    if (n > 0 && s->copy && fwrite(to, 1, (size_t)n, s->copy) != (size_t)n) s->copy = NULL; /* it keeps the error */
+    if (n > 0 && s->copy && fwrite(to, 1, (size_t)n, s->copy) != (size_t)n) s->copy = nullptr; /* it keeps the error */
     return n < 0 ? error_set(e, "cannot read %s: %s", s->name, strerror(errno)) : n;
 }
 
@@ -106,9 +106,9 @@ static const char *encoding_of(struct bytes begin) {
     const uint8_t *at = begin.data;
     for (size_t i = 0; i < sizeof marks / sizeof *marks; i++)
         if (begin.size >= marks[i].size && memcmp(at, marks[i].mark, marks[i].size) == 0) return marks[i].encoding;
-    if (begin.size < 4) return NULL;
+    if (begin.size < 4) return nullptr;
     if (at[0] && !at[1] && at[2] && !at[3]) return "UTF-16LE";
-    return !at[0] && at[1] && !at[2] && at[3] ? "UTF-16BE" : NULL;
+    return !at[0] && at[1] && !at[2] && at[3] ? "UTF-16BE" : nullptr;
 }
 
 static int refuse_other(struct bytes begin, const char *name, struct error *e) {
@@ -135,7 +135,7 @@ static int refuse_other(struct bytes begin, const char *name, struct error *e) {
 static int source_decode(struct source *below, struct bytes begin, const char *name, struct source **out,
                          struct error *e) {
     bool packed = begin.size >= 2 && memcmp(begin.data, "\x1f\x8b", 2) == 0;
-    const char *encoding = packed ? NULL : encoding_of(begin);
+    const char *encoding = packed ? nullptr : encoding_of(begin);
     if (!packed && !encoding) return refuse_other(begin, name, e);
     struct source *s = xcalloc(1, sizeof *s);
     *s = (struct source){.name = name, .below = below, .ended = !below, .in_member = packed, .fd = -1};
@@ -145,7 +145,7 @@ static int source_decode(struct source *below, struct bytes begin, const char *n
     if (packed && inflateInit2(&s->unpacker, 16 + MAX_WBITS) != Z_OK) return error_set(e, "cannot initialize zlib");
     if (encoding) s->charset = iconv_open("UTF-8", encoding);
     if (!encoding || s->charset != (iconv_t)-1) return 0;
-    s->charset = NULL;
+    s->charset = nullptr;
     return error_set(e, "%s is encoded in %s, which this system cannot convert; save it as UTF-8", name, encoding);
 }
 
@@ -185,7 +185,7 @@ int text_more(struct text *t, struct error *e) {
     memset(b->data + b->size, 0, t->slack);
     t->at = b->data;
     t->end = b->data + b->size;
-    t->lines_end = NULL;
+    t->lines_end = nullptr;
     return more < 0 ? -1 : b->size > left;
 }
 
@@ -194,7 +194,7 @@ int text_start(struct text *t, struct error *e) {
         while (!t->whole && (size_t)(t->end - t->at) < TEXT_LOOK_BYTES) /* a pipe may deliver less at a time */
             if (text_more(t, e) < 0) return -1;
         struct bytes begin = bytes_of(t->at, (size_t)(t->end - t->at));
-        struct source *decoded = NULL;
+        struct source *decoded = nullptr;
         int rc = source_decode(t->source, begin, t->name, &decoded, e);
         if (!decoded) {
             if (rc) return -1;
@@ -224,7 +224,7 @@ int text_line(struct text *t, struct bytes *line, bool *ended, struct error *e) 
     size_t looked_at = 0;
     for (;;) {
         size_t size = (size_t)(t->end - t->at);
-        const uint8_t *newline = size > looked_at ? memchr(t->at + looked_at, '\n', size - looked_at) : NULL;
+        const uint8_t *newline = size > looked_at ? memchr(t->at + looked_at, '\n', size - looked_at) : nullptr;
         looked_at = size;
         int more = newline ? 0 : text_more(t, e);
         if (more < 0) return -1;

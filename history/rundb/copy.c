@@ -13,18 +13,18 @@
 
 /* The copy gets the schema of the store, which may be an older one. The table `runs` comes first. */
 static int copy_tables(sqlite3 *db, const char *run) {
-    sqlite3_stmt *table = NULL;
+    sqlite3_stmt *table = nullptr;
     int rc = sqlite3_prepare_v2(db,
                                 "SELECT name, sql FROM store.sqlite_master WHERE type = 'table' AND"
                                 " (name = 'runs' OR sql LIKE '%run_id%') ORDER BY name != 'runs'",
-                                -1, &table, NULL);
+                                -1, &table, nullptr);
     while (rc == SQLITE_OK && (rc = sqlite3_step(table)) == SQLITE_ROW) {
         const char *name = (const char *)sqlite3_column_text(table, 0);
         char *sql =
             sqlite3_mprintf("%s; INSERT INTO main.\"%w\" SELECT * FROM store.\"%w\""
                             " WHERE %s = (SELECT id FROM store.runs WHERE run = %Q)",
                             sqlite3_column_text(table, 1), name, name, strcmp(name, "runs") ? "run_id" : "id", run);
-        rc = sqlite3_exec(db, sql, NULL, NULL, NULL);
+        rc = sqlite3_exec(db, sql, nullptr, nullptr, nullptr);
         sqlite3_free(sql);
     }
     sqlite3_finalize(table);
@@ -32,12 +32,12 @@ static int copy_tables(sqlite3 *db, const char *run) {
 }
 
 static int create_view(void *db, int columns, char **sql, char **names) {
-    return sqlite3_exec(db, sql[0], NULL, NULL, NULL);
+    return sqlite3_exec(db, sql[0], nullptr, nullptr, nullptr);
 }
 
 /* A user's own view may need a table that the copy lacks. That fails only when the view is used. */
 static int copy_views(sqlite3 *db) {
-    return sqlite3_exec(db, "SELECT sql FROM store.sqlite_master WHERE type = 'view'", create_view, db, NULL);
+    return sqlite3_exec(db, "SELECT sql FROM store.sqlite_master WHERE type = 'view'", create_view, db, nullptr);
 }
 
 int rundb_export(const struct rundb *s, const char *run, struct error *e) {
@@ -49,7 +49,7 @@ int rundb_export(const struct rundb *s, const char *run, struct error *e) {
     static const char what[] = "copying the run into its directory";
     unlink(fresh);
     int failed = sqlite3_open(fresh, &copy.db) || sqlite3_busy_timeout(copy.db, BUSY_TIMEOUT_MS) ||
-                         sqlite3_exec(copy.db, begin, NULL, NULL, NULL) || copy_tables(copy.db, run) ||
+                         sqlite3_exec(copy.db, begin, nullptr, nullptr, nullptr) || copy_tables(copy.db, run) ||
                          copy_views(copy.db)
                      ? rundb_fail(&copy, e, what)
                      : rundb_set_version(&copy, what, e) || rundb_sql(&copy, "COMMIT", what, e);
@@ -82,8 +82,9 @@ static int copy_file(const char *from, const char *to) {
 /* Copies a file, or a folder with its files and folders, if it exists. Unlike folder_copy, it keeps no owners. */
 static int copy_tree(const char *from_dir, const char *name, const char *to_dir, const char *suffix, struct error *e) {
     char *from = xformat("%s/%s", from_dir, name);
-    FTS *tree =
-        access(from, F_OK) ? NULL : fts_open((char *[]){from, NULL}, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR, NULL);
+    FTS *tree = access(from, F_OK)
+                    ? nullptr
+                    : fts_open((char *[]){from, nullptr}, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR, nullptr);
     int failed = 0;
     for (const FTSENT *f; tree && !failed && (f = fts_read(tree));) {
         char *to = xformat("%s/%s%s%s", to_dir, name, suffix, f->fts_path + strlen(from));
@@ -106,8 +107,8 @@ static int run_and_free(struct rundb *s, char *sql, struct error *e) {
 
 /* Gives the runs of `copy` their new names, and ids that s has never used. */
 static int renumber(struct rundb *copy, const struct rundb *s, const char *suffix, struct error *e) {
-    sqlite3_stmt *row = NULL;
-    sqlite3_prepare_v2(s->db, "SELECT seq FROM sqlite_sequence WHERE name = 'runs'", -1, &row, NULL);
+    sqlite3_stmt *row = nullptr;
+    sqlite3_prepare_v2(s->db, "SELECT seq FROM sqlite_sequence WHERE name = 'runs'", -1, &row, nullptr);
     long long last = sqlite3_step(row) == SQLITE_ROW ? sqlite3_column_int64(row, 0) : 0;
     sqlite3_finalize(row);
     int failed = rundb_sql(copy, "PRAGMA foreign_keys=OFF; PRAGMA synchronous=OFF", action, e) ||
@@ -128,14 +129,14 @@ static int copy_rows(struct rundb *s, const char *path, struct error *e) {
         failed =
             run_and_free(s, sqlite3_mprintf("INSERT INTO main.%s SELECT * FROM other.%s", tables[i], tables[i]), e);
     failed = rundb_end_transaction(s, failed, action, e);
-    return rundb_sql(s, "DETACH other", action, failed ? NULL : e) || failed;
+    return rundb_sql(s, "DETACH other", action, failed ? nullptr : e) || failed;
 }
 
 int rundb_import(struct rundb *s, const char *dir, const char *suffix, struct error *e) {
     char *work = xformat("%s/.import", s->dir), *path = xformat("%s/harrow.db", work);
-    struct run_info *runs = NULL;
+    struct run_info *runs = nullptr;
     size_t count = 0;
-    struct rundb *copy = NULL;
+    struct rundb *copy = nullptr;
     folder_remove(work);
     mkdir(work, 0777);
     int failed = copy_tree(dir, "harrow.db", work, "", e) || copy_tree(dir, "harrow.db-wal", work, "", e);

@@ -23,9 +23,9 @@ static bool add_service(struct services *all, const json_t *stored) {
 }
 
 void run_info_name_nodes(const struct run_info *r) {
-    json_t *options = json_loads(r->options_json ? r->options_json : "", 0, NULL);
+    json_t *options = json_loads(r->options_json ? r->options_json : "", 0, nullptr);
     const json_t *list = json_object_get(options, "services");
-    struct services all = {0};
+    struct services all = {};
     while (add_service(&all, json_array_get(list, all.count))) continue;
     if (all.count < json_array_size(list)) all.count = 0;
     node_names_use(&all);

@@ -26,8 +26,8 @@ static uint64_t column_u64(sqlite3_stmt *row, int column) {
 }
 
 static sqlite3_stmt *prepare_sql(struct rundb *s, const char *sql, const char *action, struct error *e) {
-    sqlite3_stmt *statement = NULL;
-    if (sqlite3_prepare_v2(s->db, sql, -1, &statement, NULL) != SQLITE_OK) rundb_fail(s, e, action);
+    sqlite3_stmt *statement = nullptr;
+    if (sqlite3_prepare_v2(s->db, sql, -1, &statement, nullptr) != SQLITE_OK) rundb_fail(s, e, action);
     return statement;
 }
 
@@ -45,7 +45,7 @@ static int for_each_row(struct rundb *s, const char *sql, int64_t id, int (*load
 }
 
 static int ambiguous_name_error(sqlite3_stmt *row, const char *run, const char *first, struct error *e) {
-    struct buffer names = {0};
+    struct buffer names = {};
     uint64_t count = 1;
     buffer_printf(&names, "%s", first);
     do {
@@ -131,7 +131,7 @@ static int select_runs(struct rundb *s, const char *sql, int64_t id, struct run_
     struct runs runs = {.s = s};
     int rc = for_each_row(s, sql, id, load_run, &runs, e);
     if (rc) run_infos_free(runs.items, runs.count);
-    *out = rc ? NULL : runs.items;
+    *out = rc ? nullptr : runs.items;
     *count = rc ? 0 : runs.count;
     return rc;
 }
@@ -156,7 +156,7 @@ void run_info_free(struct run_info *r) {
     char *const owned[] = {r->run,    r->scenario,     r->scenario_path, r->scenario_text, r->target, r->world,
                            r->mutant, r->options_json, r->state,         r->verdict,       r->detail, r->started_at};
     for (size_t i = 0; i < sizeof owned / sizeof *owned; i++) free(owned[i]);
-    *r = (struct run_info){0};
+    *r = (struct run_info){};
 }
 
 void run_infos_free(struct run_info *runs, size_t count) {
@@ -165,7 +165,8 @@ void run_infos_free(struct run_info *runs, size_t count) {
 }
 
 static bool has_table(const struct rundb *s, const char *name) {
-    return sqlite3_table_column_metadata(s->db, NULL, name, NULL, NULL, NULL, NULL, NULL, NULL) == SQLITE_OK;
+    return sqlite3_table_column_metadata(s->db, nullptr, name, nullptr, nullptr, nullptr, nullptr, nullptr, nullptr) ==
+           SQLITE_OK;
 }
 
 struct checks {
@@ -187,11 +188,11 @@ int rundb_checks(struct rundb *s, const char *run, struct check_row **out, size_
                           ? "SELECT name, verdict, detail, ops_json, fields_json FROM checks"
                             " LEFT JOIN check_fields USING (run_id, number) WHERE run_id = ? ORDER BY number"
                           : "SELECT name, verdict, detail, ops_json, NULL FROM checks WHERE run_id = ? ORDER BY number";
-    struct checks checks = {0};
+    struct checks checks = {};
     int64_t id;
     int rc = rundb_resolve(s, run, &id, e) ? -1 : for_each_row(s, sql, id, load_check, &checks, e);
     if (rc) check_rows_free(checks.items, checks.count);
-    *out = rc ? NULL : checks.items;
+    *out = rc ? nullptr : checks.items;
     *count = rc ? 0 : checks.count;
     return rc;
 }
@@ -401,7 +402,7 @@ static int load_unsent(void *ctx, sqlite3_stmt *row) {
 
 static int load_options(void *ctx, sqlite3_stmt *row) {
     struct loader *l = ctx;
-    json_t *options = json_loads((const char *)sqlite3_column_text(row, 0), 0, NULL);
+    json_t *options = json_loads((const char *)sqlite3_column_text(row, 0), 0, nullptr);
     l->h->open_loop = json_number_at(json_object_get(options, "parameters"), "rate") > 0;
     /* The stored messages of earlier releases have process numbers, and the tables beside them must match. */
     if (json_true_at(options, "names_clients")) l->h->clients = (uint32_t)json_integer_at(options, "clients");
@@ -456,7 +457,7 @@ int rundb_load(struct rundb *s, const char *run, struct history *out, struct err
     for (size_t i = 0; rc == 0 && i < sizeof tables / sizeof *tables; i++)
         if (!tables[i].added || has_table(s, tables[i].added))
             rc = for_each_row(s, tables[i].sql, id, tables[i].load, &l, e);
-    sqlite3_exec(s->db, "COMMIT", NULL, NULL, NULL);
+    sqlite3_exec(s->db, "COMMIT", nullptr, nullptr, nullptr);
     json_free(&l.json);
     free(l.values.stack);
     return rc;

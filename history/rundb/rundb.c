@@ -68,7 +68,7 @@ int rundb_fail(const struct rundb *s, struct error *e, const char *action) {
 }
 
 int rundb_sql(struct rundb *s, const char *sql, const char *action, struct error *e) {
-    return sqlite3_exec(s->db, sql, NULL, NULL, NULL) == SQLITE_OK ? 0 : rundb_fail(s, e, action);
+    return sqlite3_exec(s->db, sql, nullptr, nullptr, nullptr) == SQLITE_OK ? 0 : rundb_fail(s, e, action);
 }
 
 int rundb_begin_transaction(struct rundb *s, const char *action, struct error *e) {
@@ -81,7 +81,7 @@ int rundb_begin_transaction(struct rundb *s, const char *action, struct error *e
 
 int rundb_end_transaction(struct rundb *s, int rc, const char *action, struct error *e) {
     if (rc == 0) rc = rundb_sql(s, "COMMIT", action, e);
-    if (rc && !sqlite3_get_autocommit(s->db)) sqlite3_exec(s->db, "ROLLBACK", NULL, NULL, NULL);
+    if (rc && !sqlite3_get_autocommit(s->db)) sqlite3_exec(s->db, "ROLLBACK", nullptr, nullptr, nullptr);
     return rc;
 }
 
@@ -90,8 +90,8 @@ int rundb_end_transaction(struct rundb *s, int rc, const char *action, struct er
 static int read_format_version(struct rundb *s, int *version, struct error *e) {
     static const char sql[] = "SELECT (SELECT count(*) FROM sqlite_master), application_id, user_version"
                               " FROM pragma_application_id, pragma_user_version";
-    sqlite3_stmt *row = NULL;
-    int rc = sqlite3_prepare_v2(s->db, sql, -1, &row, NULL);
+    sqlite3_stmt *row = nullptr;
+    int rc = sqlite3_prepare_v2(s->db, sql, -1, &row, nullptr);
     if (rc == SQLITE_OK) rc = sqlite3_step(row);
     if (rc != SQLITE_ROW) rundb_fail(s, e, opening_action);
     bool empty = sqlite3_column_int(row, 0) == 0;
@@ -115,7 +115,7 @@ static int read_format_version(struct rundb *s, int *version, struct error *e) {
 static int enable_wal(struct rundb *s, struct error *e) {
     uint64_t deadline_ns = monotonic_ns() + BUSY_TIMEOUT_MS * NS_PER_MS;
     for (;;) {
-        int rc = sqlite3_exec(s->db, "PRAGMA journal_mode=WAL", NULL, NULL, NULL);
+        int rc = sqlite3_exec(s->db, "PRAGMA journal_mode=WAL", nullptr, nullptr, nullptr);
         if (rc == SQLITE_OK) return 0;
         if (rc != SQLITE_BUSY || monotonic_ns() >= deadline_ns) return rundb_fail(s, e, opening_action);
         usleep(BUSY_RETRY_US);
@@ -159,7 +159,7 @@ static int make_folders(const char *dir, struct error *e) {
 static int open_for_writing(struct rundb *s, struct error *e) {
     int version;
     if (make_folders(s->dir, e)) return -1;
-    if (sqlite3_open_v2(s->path, &s->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, NULL))
+    if (sqlite3_open_v2(s->path, &s->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, nullptr))
         return rundb_fail(s, e, opening_action);
     sqlite3_busy_timeout(s->db, BUSY_TIMEOUT_MS);
     if (read_format_version(s, &version, e)) return -1;
@@ -181,16 +181,16 @@ static int open_immutable(struct rundb *s, struct error *e) {
     bool pending = stat(log_path, &log) == 0 && log.st_size > 0;
     free(log_path);
     if (pending || access(s->dir, W_OK) == 0) return -1;
-    struct buffer uri = {0};
+    struct buffer uri = {};
     buffer_printf(&uri, "file:");
     for (const char *at = s->path; *at; at++) {
-        bool special = strchr("?#%", *at) != NULL;
+        bool special = strchr("?#%", *at) != nullptr;
         buffer_printf(&uri, special ? "%%%02X" : "%c", (unsigned char)*at);
     }
     buffer_printf(&uri, "?immutable=1");
     sqlite3_close(s->db);
-    s->db = NULL;
-    int rc = sqlite3_open_v2((char *)uri.data, &s->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, NULL);
+    s->db = nullptr;
+    int rc = sqlite3_open_v2((char *)uri.data, &s->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, nullptr);
     buffer_free(&uri);
     return rc == SQLITE_OK ? 0 : rundb_fail(s, e, opening_action);
 }
@@ -200,7 +200,7 @@ static int open_immutable(struct rundb *s, struct error *e) {
 static int open_exclusive(struct rundb *s, int *version, struct error *e) {
     if (sqlite3_extended_errcode(s->db) != SQLITE_IOERR_SHMSIZE) return -1;
     sqlite3_close(s->db);
-    if (sqlite3_open_v2(s->path, &s->db, SQLITE_OPEN_READWRITE, NULL)) return rundb_fail(s, e, opening_action);
+    if (sqlite3_open_v2(s->path, &s->db, SQLITE_OPEN_READWRITE, nullptr)) return rundb_fail(s, e, opening_action);
     sqlite3_busy_timeout(s->db, BUSY_TIMEOUT_MS);
     return rundb_sql(s, "PRAGMA locking_mode=EXCLUSIVE; PRAGMA query_only=ON", opening_action, e) ||
                    read_format_version(s, version, e)
@@ -213,7 +213,7 @@ static int open_for_reading(struct rundb *s, struct error *e) {
     struct stat file_stat;
     if (stat(s->path, &file_stat) && errno == ENOENT)
         return error_set(e, "no runs are stored in %s: there is no %s", s->dir, s->path);
-    if (sqlite3_open_v2(s->path, &s->db, SQLITE_OPEN_READONLY, NULL)) return rundb_fail(s, e, opening_action);
+    if (sqlite3_open_v2(s->path, &s->db, SQLITE_OPEN_READONLY, nullptr)) return rundb_fail(s, e, opening_action);
     sqlite3_busy_timeout(s->db, BUSY_TIMEOUT_MS);
     int code = read_format_version(s, &version, e);
     if (code && open_exclusive(s, &version, e)) {
@@ -233,7 +233,7 @@ static struct rundb *open_file(const char *dir, const char *name, bool read_only
     s->lock_fd = -1;
     if (read_only ? open_for_reading(s, e) : open_for_writing(s, e)) {
         rundb_close(s);
-        return NULL;
+        return nullptr;
     }
     return s;
 }

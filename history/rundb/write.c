@@ -92,7 +92,8 @@ static struct cell value_cell(const struct history *h, struct value v, struct bu
 
 static bool write_row(struct rundb *s, enum statement which, const struct cell *cells, size_t count) {
     sqlite3_stmt **statement = &s->statements[which];
-    if (!*statement && sqlite3_prepare_v3(s->db, statement_sql[which], -1, SQLITE_PREPARE_PERSISTENT, statement, NULL))
+    if (!*statement &&
+        sqlite3_prepare_v3(s->db, statement_sql[which], -1, SQLITE_PREPARE_PERSISTENT, statement, nullptr))
         return false;
     assert(count == (size_t)sqlite3_bind_parameter_count(*statement));
     for (int i = 0; i < (int)count; i++) {
@@ -285,7 +286,7 @@ int rundb_progress(struct rundb *s, const char *run, const struct history *h, st
     snprintf(action, sizeof action, "storing run %s", run);
     if (rundb_begin_transaction(s, action, e)) return -1;
     struct batch p = {.s = s, .run_id = w->id, .h = h, .done = &w->done};
-    uint64_t counts[4] = {0};
+    uint64_t counts[4] = {};
     for (uint32_t op = 0; op < h->count; op++) counts[h->status[op]]++;
     bool written = batch_write(&p) && WRITE_ROW(s, UPDATE_COUNTS, int_cell(counts[OP_OK]), int_cell(counts[OP_FAIL]),
                                                 int_cell(counts[OP_INFO]), int_cell(h->faults_count), int_cell(w->id));
@@ -314,7 +315,7 @@ static bool is_valid_run_name(const char *run) {
 
 static int insert_run(struct rundb *s, const struct run_info *run, const char *action, uint64_t *id, struct error *e) {
     char now[32];
-    time_t seconds = time(NULL);
+    time_t seconds = time(nullptr);
     struct tm utc;
     strftime(now, sizeof now, "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&seconds, &utc));
     bool written = WRITE_ROW(
@@ -446,7 +447,7 @@ int rundb_remove(struct rundb *s, const char *run, struct error *e) {
     char *sql = sqlite3_mprintf("PRAGMA secure_delete=OFF; DELETE FROM runs WHERE run = %Q", run);
     int failed = rundb_sql(s, sql, "removing a run", e);
     sqlite3_free(sql);
-    sqlite3_wal_checkpoint_v2(s->db, NULL, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
+    sqlite3_wal_checkpoint_v2(s->db, nullptr, SQLITE_CHECKPOINT_PASSIVE, nullptr, nullptr);
     return failed;
 }
 

@@ -44,16 +44,16 @@ static const char *container_of_thread(const struct filesystem *f, pid_t thread)
     char path[40];
     struct stat st;
     snprintf(path, sizeof path, "/proc/%d/ns/uts", (int)thread);
-    if (thread == ANY_CALLER || stat(path, &st)) return NULL;
+    if (thread == ANY_CALLER || stat(path, &st)) return nullptr;
     for (size_t i = 0; i < f->containers_count; i++)
         if (f->containers[i].uts_namespace == st.st_ino) return f->containers[i].name;
-    return NULL;
+    return nullptr;
 }
 
 /* Returns whether the pattern begins with /NAME:/, and the thread is in another container than NAME. */
 static bool names_other_container(const struct filesystem *f, const char *pattern, pid_t thread) {
     size_t colon = *pattern == '/' ? strcspn(pattern + 1, "/") : 0;
-    const char *own = colon && pattern[colon] == ':' ? container_of_thread(f, thread) : NULL;
+    const char *own = colon && pattern[colon] == ':' ? container_of_thread(f, thread) : nullptr;
     if (!own) return false;
     char named[FAULT_FILE_MAX];
     snprintf(named, sizeof named, "%.*s", (int)colon - 1, pattern + 1);
@@ -77,10 +77,10 @@ bool path_matches(const struct filesystem *f, const char *pattern, const char *p
 
 /* Returns the path of a file below the backing folder, or NULL if no rule can hit it. `text` gets the characters. */
 static const char *path_for_rules(const struct filesystem *f, const struct node *n, char text[PATH_MAX]) {
-    if (!f->has_active_rules || !n || n->folder) return NULL;
+    if (!f->has_active_rules || !n || n->folder) return nullptr;
     ssize_t root_size = readlink(node_path(f->root).text, text, PATH_MAX - 1);
     ssize_t size = readlink(node_path(n).text, text, PATH_MAX - 1);
-    if (root_size < 0 || size <= root_size) return NULL;
+    if (root_size < 0 || size <= root_size) return nullptr;
     text[size] = 0;
     return text + root_size + 1;
 }
@@ -111,7 +111,7 @@ struct disk_condition file_condition(struct filesystem *f, const struct node *n,
 }
 
 struct disk_condition filesystem_condition_now(struct filesystem *f) {
-    return file_condition(f, NULL, ANY_CALLER);
+    return file_condition(f, nullptr, ANY_CALLER);
 }
 
 void file_count(struct filesystem *f, const struct node *n, pid_t caller, struct fault_evidence more) {
@@ -206,7 +206,7 @@ void filesystem_set_file_faults(struct filesystem *f, const struct file_fault *f
     pthread_mutex_lock(&f->state);
     struct disk_condition before = worst_condition_locked(f);
     f->has_active_rules = count > 0;
-    f->of_some_files = (struct disk_condition){0};
+    f->of_some_files = (struct disk_condition){};
     for (size_t i = 0; i < f->rules_count; i++) f->rules[i].is_active = false;
     for (size_t i = 0; i < count; i++) {
         struct file_rule *r = rule_of(f, faults[i].pattern);

@@ -178,7 +178,7 @@ int data_write(struct filesystem *f, struct node *n, struct write_request *w) {
     if (w->size == 0) return 0;
     pthread_mutex_lock(&n->lock);
     int error = write_locked(f, n, w);
-    if (!error) copy_range(n, w->offset, w->offset + w->size, w->data, NULL);
+    if (!error) copy_range(n, w->offset, w->offset + w->size, w->data, nullptr);
     pthread_mutex_unlock(&n->lock);
     return error;
 }
@@ -208,7 +208,7 @@ static int resize_locked(struct filesystem *f, struct node *n, uint64_t size) {
         return error;
     }
     change_add(f, n, &c);
-    copy_range(n, smaller_of(size, old_size), UINT64_MAX, NULL, NULL);
+    copy_range(n, smaller_of(size, old_size), UINT64_MAX, nullptr, nullptr);
     return 0;
 }
 
@@ -221,7 +221,7 @@ int data_resize(struct filesystem *f, struct node *n, uint64_t size) {
 
 /* Zeroes [offset, end) in a file of the given size, with one change for each run of data. Needs n->lock. */
 static int punch_hole(struct filesystem *f, struct node *n, uint64_t offset, uint64_t end, uint64_t size) {
-    copy_range(n, offset, end, NULL, NULL);
+    copy_range(n, offset, end, nullptr, nullptr);
     int error = 0;
     for (uint64_t length; !error && (length = next_data(n->data, &offset, smaller_of(end, size))); offset += length) {
         struct change c = {.hole = true, .offset = offset, .size = length, .old_size = size, .new_size = size};
@@ -320,13 +320,13 @@ static int undo_change(struct node *n, struct change *c, struct disk_write w, ui
         if (c->fate == DISK_KEPT) *reach = UINT64_MAX;
         if (c->fate == DISK_KEPT && c->new_size < c->old_size && c->new_size % DISK_SECTOR_BYTES) {
             /* Zeroing the rest of the last sector stores that sector. */
-            uint64_t *newest = map64_put(w.newest, c->new_size / DISK_SECTOR_BYTES, NULL);
+            uint64_t *newest = map64_put(w.newest, c->new_size / DISK_SECTOR_BYTES, nullptr);
             *newest = larger_of(*newest, w.number);
         }
     } else if ((c->fate = disk_final_fate(w, c->fate)) != DISK_DROPPED) {
         *reach = larger_of(*reach, ((c->offset + c->size - 1) | (DISK_SECTOR_BYTES - 1)) + 1);
-        c->after = c->hole ? NULL : xcalloc(1, (size_t)c->size);
-        if (c->after) error = pread_all(n->data, c->after, (size_t)c->size, c->offset, &(size_t){0});
+        c->after = c->hole ? nullptr : xcalloc(1, (size_t)c->size);
+        if (c->after) error = pread_all(n->data, c->after, (size_t)c->size, c->offset, &(size_t){});
     }
     if (!error && c->new_size != c->old_size) error = resize_fd(n->data, c->old_size);
     return error ? error : restore_old_bytes(n, c);
@@ -345,7 +345,7 @@ static int redo_change(struct node *n, const struct change *c, struct disk_write
 
 int data_power_loss(struct filesystem *f, struct node *n, struct disk_crash fate, struct file_loss *loss) {
     if (n->changes_count == 0) return 0;
-    struct map64 newest = {0};
+    struct map64 newest = {};
     uint64_t reach = 0;
     int error = node_open_data(n);
     draw_fates(f, n, fate, &newest);
@@ -369,7 +369,7 @@ int data_power_loss(struct filesystem *f, struct node *n, struct disk_crash fate
 ssize_t mapped_read(struct node *n, void *data, size_t size, uint64_t offset) {
     pthread_mutex_lock(&n->lock);
     ssize_t got = pread(n->data, data, size, (off_t)offset);
-    if (got > 0) copy_range(n, offset, offset + (uint64_t)got, NULL, data);
+    if (got > 0) copy_range(n, offset, offset + (uint64_t)got, nullptr, data);
     pthread_mutex_unlock(&n->lock);
     return got;
 }
@@ -384,7 +384,7 @@ void mapped_write(struct node *n, const void *data, size_t size, uint64_t offset
         memmove(n->pages + i + 1, n->pages + i, (n->pages_count++ - i) * sizeof *n->pages);
         n->pages[i] = (struct page){at, xcalloc(1, PAGE_BYTES)};
     }
-    copy_range(n, offset, offset + size, data, NULL);
+    copy_range(n, offset, offset + size, data, nullptr);
     pthread_mutex_unlock(&n->lock);
 }
 

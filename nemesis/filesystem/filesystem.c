@@ -60,7 +60,7 @@ uint64_t space_reserved(struct filesystem *f, ino_t number) {
 
 void space_set_reserved(struct filesystem *f, ino_t number, uint64_t bytes) {
     pthread_mutex_lock(&f->state);
-    if (bytes || map64_get(&f->reserved, number)) *map64_put(&f->reserved, number, NULL) = bytes;
+    if (bytes || map64_get(&f->reserved, number)) *map64_put(&f->reserved, number, nullptr) = bytes;
     pthread_mutex_unlock(&f->state);
 }
 
@@ -73,7 +73,7 @@ struct space_survey {
 static int subtract_file(void *ctx, const FTSENT *entry, const char *below) {
     struct space_survey *s = ctx;
     const struct stat *st = entry->fts_statp;
-    if (entry->fts_info != FTS_F || (*map64_put(&s->seen, st->st_ino, NULL))++) return 0;
+    if (entry->fts_info != FTS_F || (*map64_put(&s->seen, st->st_ino, nullptr))++) return 0;
     uint64_t data = smaller_of((uint64_t)st->st_size, (uint64_t)st->st_blocks * S_BLKSIZE);
     s->left -= smaller_of(s->left, larger_of(data, space_reserved(s->filesystem, st->st_ino)));
     return s->left ? 0 : ENOSPC;
@@ -167,13 +167,13 @@ static void serve_request(struct filesystem *f, const struct fuse_buf *request) 
 static void *serve_requests(void *ctx) {
     struct worker *w = ctx;
     for (;;) {
-        pthread_setcancelstate(PTHREAD_CANCEL_ENABLE, NULL);
+        pthread_setcancelstate(PTHREAD_CANCEL_ENABLE, nullptr);
         int size = fuse_session_receive_buf(w->filesystem->session, &w->request);
-        pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, NULL);
+        pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, nullptr);
         if (size > 0)
             serve_request(w->filesystem, &w->request);
         else if (size != -EINTR)
-            return NULL;
+            return nullptr;
     }
 }
 
@@ -185,7 +185,7 @@ static int mount_at(const char *mountpoint, int fd) {
 }
 
 int session_open(struct filesystem *f, struct error *e) {
-    char *name[] = {(char[]){"harrow"}, NULL}, channel[32];
+    char *name[] = {(char[]){"harrow"}, nullptr}, channel[32];
     struct fuse_args args = FUSE_ARGS_INIT(1, name);
     int fd = open("/dev/fuse", O_RDWR | O_CLOEXEC);
     if (fd < 0) return error_set(e, "/dev/fuse: %s; %s", strerror(errno), filesystem_unavailable());
@@ -205,7 +205,7 @@ int session_open(struct filesystem *f, struct error *e) {
         close(fd);
     }
     if (f->session) fuse_session_destroy(f->session);
-    f->session = NULL;
+    f->session = nullptr;
     return error_set(e, "%s: cannot mount the file system: %s; run as root, or in a user and mount namespace",
                      f->mountpoint, strerror(error));
 }
@@ -221,12 +221,12 @@ void session_close(struct filesystem *f) {
     pthread_mutex_unlock(&f->state);
     for (size_t i = 0; i < f->workers_count; i++) pthread_cancel(f->workers[i].thread);
     for (size_t i = 0; i < f->workers_count; i++) {
-        pthread_join(f->workers[i].thread, NULL);
+        pthread_join(f->workers[i].thread, nullptr);
         free(f->workers[i].request.mem);
     }
     f->workers_count = f->workers_idle = 0;
     fuse_session_destroy(f->session);
-    f->session = NULL;
+    f->session = nullptr;
 }
 
 struct filesystem *filesystem_mount(const char *mountpoint, const char *backing, uint64_t seed, struct error *e) {
@@ -235,8 +235,8 @@ struct filesystem *filesystem_mount(const char *mountpoint, const char *backing,
     f->state = f->table = f->names = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
     prng_seed(&f->prng, seed, 0);
     f->trash = -1;
-    f->mountpoint = realpath(mountpoint, NULL);
-    f->backing = realpath(backing, NULL);
+    f->mountpoint = realpath(mountpoint, nullptr);
+    f->backing = realpath(backing, nullptr);
     struct statfs st;
     int error = f->mountpoint && f->backing ? 0 : errno;
     raise_descriptor_limit();
@@ -251,7 +251,7 @@ struct filesystem *filesystem_mount(const char *mountpoint, const char *backing,
         if (session_open(f, e) == 0) return f;
     }
     filesystem_free(f);
-    return NULL;
+    return nullptr;
 }
 
 void filesystem_free(struct filesystem *f) {
@@ -279,7 +279,7 @@ static enum probe probe_mount(void) {
     gid_t gid = getegid();
     if (unshare(CLONE_NEWNS) && (unshare(CLONE_NEWNS | CLONE_NEWUSER) || user_namespace_map(uid, gid, 0)))
         return PROBE_NAMESPACE;
-    if (mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL)) return PROBE_NAMESPACE;
+    if (mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr)) return PROBE_NAMESPACE;
     int fd = open("/dev/fuse", O_RDWR | O_CLOEXEC);
     if (fd < 0) return PROBE_DEVICE;
     return mount_at("/", fd) ? PROBE_MOUNT : PROBE_WORKS;
@@ -287,7 +287,7 @@ static enum probe probe_mount(void) {
 
 const char *filesystem_unavailable(void) {
     static const char *const why[] = {
-        [PROBE_WORKS] = NULL,
+        [PROBE_WORKS] = nullptr,
         [PROBE_NAMESPACE] = "cannot create a mount namespace; run harrow as root, or allow user namespaces (sysctl "
                             "kernel.unprivileged_userns_clone=1, kernel.apparmor_restrict_unprivileged_userns=0)",
         [PROBE_DEVICE] = "cannot open /dev/fuse; load the fuse module (modprobe fuse) and give this user access (chmod "

@@ -19,16 +19,16 @@ static struct node *node_new(struct filesystem *f, int fd, const struct stat *st
     struct node *n = xcalloc(1, sizeof *n);
     *n = (struct node){.id = ++f->next_id, .number = st->st_ino, .fd = fd, .data = -1, .next = f->nodes};
     n->folder = S_ISDIR(st->st_mode);
-    pthread_mutex_init(&n->lock, NULL);
+    pthread_mutex_init(&n->lock, nullptr);
     if (f->nodes) f->nodes->previous = n;
     f->nodes = n;
-    *map64_put(&f->by_number, st->st_ino, NULL) = (uintptr_t)n;
+    *map64_put(&f->by_number, st->st_ino, nullptr) = (uintptr_t)n;
     return n;
 }
 
 static void node_free(struct filesystem *f, struct node *n) {
     data_discard_log(n);
-    *map64_put(&f->by_number, n->number, NULL) = 0;
+    *map64_put(&f->by_number, n->number, nullptr) = 0;
     *(n->previous ? &n->previous->next : &f->nodes) = n->next;
     if (n->next) n->next->previous = n->previous;
     if (n->data >= 0) close(n->data);
@@ -115,7 +115,7 @@ void node_hold(struct filesystem *f, struct node *n) {
 struct node *node_hold_by_number(struct filesystem *f, ino_t number) {
     pthread_mutex_lock(&f->table);
     const uint64_t *known = map64_get(&f->by_number, number);
-    struct node *n = known ? (struct node *)(uintptr_t)*known : NULL;
+    struct node *n = known ? (struct node *)(uintptr_t)*known : nullptr;
     if (n) n->references++;
     pthread_mutex_unlock(&f->table);
     return n;
@@ -154,7 +154,7 @@ void node_drop_cache(struct filesystem *f, const struct node *n) {
 }
 
 void nodes_visit(struct filesystem *f, void (*visit)(struct filesystem *f, struct node *n, void *ctx), void *ctx) {
-    struct node **held = NULL;
+    struct node **held = nullptr;
     size_t count = 0, capacity = 0;
     pthread_mutex_lock(&f->table);
     for (struct node *n = f->nodes; n; n = n->next) {
@@ -172,7 +172,7 @@ void nodes_visit(struct filesystem *f, void (*visit)(struct filesystem *f, struc
 
 void nodes_free(struct filesystem *f) {
     while (f->nodes) node_free(f, f->nodes);
-    f->root = NULL;
+    f->root = nullptr;
     map64_free(&f->by_number);
     while (f->handles) {
         struct folder_handle *h = f->handles;

@@ -21,7 +21,7 @@ static int compare_names(const FTSENT **a, const FTSENT **b) {
 }
 
 int walk_folder(char *folder, int (*visit)(void *ctx, const FTSENT *entry, const char *below), void *ctx) {
-    FTS *tree = fts_open((char *[]){folder, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, compare_names);
+    FTS *tree = fts_open((char *[]){folder, nullptr}, FTS_PHYSICAL | FTS_NOCHDIR, compare_names);
     if (!tree) return errno;
     int error = 0;
     for (FTSENT *entry; !error && (entry = fts_read(tree));) {
@@ -39,7 +39,7 @@ static int remove_entry(void *ctx, const FTSENT *entry, const char *below) {
 }
 
 static int empty_folder(char *folder) { /* keeps the trash folder; returns 0 or an errno value */
-    return walk_folder(folder, remove_entry, NULL);
+    return walk_folder(folder, remove_entry, nullptr);
 }
 
 static int copy_piece(void *fd, struct bytes data, uint64_t offset) {
@@ -139,7 +139,7 @@ static int roll_back_path(struct filesystem *f, const struct entry *before, cons
                 : !before                         ? FILE_BACK
                 : before->number != after->number ? FILE_REPLACED
                                                   : FILE_STAYED;
-    struct node *n = after ? node_hold_by_number(f, after->number) : NULL;
+    struct node *n = after ? node_hold_by_number(f, after->number) : nullptr;
     int error = n ? data_power_loss(f, n, fate, &loss) : 0;
     node_drop(f, n);
     if (loss.name == FILE_STAYED && !loss.writes_lost && !loss.writes_torn && loss.size_before == loss.size_after)
@@ -151,7 +151,7 @@ static int roll_back_path(struct filesystem *f, const struct entry *before, cons
 }
 
 static int roll_back(struct filesystem *f, struct disk_crash fate) {
-    struct listing before = {0}, after = {0};
+    struct listing before = {}, after = {};
     int error = list_files(f, &before);
     if (!error) error = names_power_loss(f, fate);
     if (!error) error = list_files(f, &after);
@@ -159,7 +159,8 @@ static int roll_back(struct filesystem *f, struct disk_crash fate) {
         int order = b == before.count  ? 1
                     : a == after.count ? -1
                                        : compare_entries(&before.entries[b], &after.entries[a]);
-        error = roll_back_path(f, order <= 0 ? &before.entries[b] : NULL, order >= 0 ? &after.entries[a] : NULL, fate);
+        error = roll_back_path(f, order <= 0 ? &before.entries[b] : nullptr, order >= 0 ? &after.entries[a] : nullptr,
+                               fate);
         b += order <= 0;
         a += order >= 0;
     }

@@ -40,7 +40,7 @@ static bool is_killed(pid_t thread) {
     unsigned long long pending;
     bool killed = false;
     snprintf(path, sizeof path, "/proc/%d/status", (int)thread);
-    FILE *status = thread > 0 ? fopen(path, "re") : NULL;
+    FILE *status = thread > 0 ? fopen(path, "re") : nullptr;
     if (!status) return false;
     while (fgets(line, sizeof line, status))
         if (sscanf(line, "SigPnd: %llx", &pending) == 1) killed = pending >> (SIGKILL - 1) & 1;
@@ -117,7 +117,7 @@ static void reply_entry(fuse_req_t request, struct node *n, int error) {
 }
 
 static void on_lookup(fuse_req_t request, fuse_ino_t parent, const char *name) {
-    struct node *n = NULL;
+    struct node *n = nullptr;
     int error = node_lookup(filesystem_of(request), node_in(request, parent), name, &n);
     reply_entry(request, n, error);
 }
@@ -138,7 +138,7 @@ static void set_owner(fuse_req_t request, const struct node *folder, struct new_
 
 static void make_entry(fuse_req_t request, fuse_ino_t parent, const char *name, struct new_entry m) {
     struct filesystem *f = filesystem_of(request);
-    struct node *n = NULL;
+    struct node *n = nullptr;
     set_owner(request, node_in(request, parent), &m);
     int error = names_add(f, node_in(request, parent), name, &m, &n);
     reply_entry(request, n, error);
@@ -278,7 +278,7 @@ static void on_open(fuse_req_t request, fuse_ino_t number, struct fuse_file_info
 static void on_create(fuse_req_t request, fuse_ino_t parent, const char *name, mode_t mode,
                       struct fuse_file_info *file) {
     struct filesystem *f = filesystem_of(request);
-    struct node *folder = node_in(request, parent), *n = NULL;
+    struct node *folder = node_in(request, parent), *n = nullptr;
     struct new_entry m = {.kind = MAKE_FILE, .mode = mode};
     set_owner(request, folder, &m);
     struct fuse_entry_param e;

@@ -28,7 +28,7 @@ static void begin_sync(struct filesystem *f, const struct node *n, struct disk_s
 
 struct disk_sync filesystem_begin_sync(struct filesystem *f) {
     struct disk_sync s = {.scope = SYNC_DISK, .to = UINT64_MAX};
-    begin_sync(f, NULL, &s, mapped_store_all(f));
+    begin_sync(f, nullptr, &s, mapped_store_all(f));
     return s;
 }
 
@@ -70,7 +70,7 @@ static void complete_data(struct filesystem *f, struct node *n, void *ctx) {
 }
 
 static void complete_sync(struct filesystem *f, const struct disk_sync *s, uint64_t failure) {
-    struct node *n = s->scope == SYNC_FILE ? node_hold_by_number(f, s->file) : NULL;
+    struct node *n = s->scope == SYNC_FILE ? node_hold_by_number(f, s->file) : nullptr;
     if (s->scope == SYNC_FILE && !n) return; /* it has no unsynced changes, or was deleted */
     if (n)
         data_complete_sync(f, n, s, failure);
@@ -81,7 +81,7 @@ static void complete_sync(struct filesystem *f, const struct disk_sync *s, uint6
 }
 
 static struct node *hold_file_of(struct filesystem *f, const struct disk_sync *s) { /* may return NULL */
-    return s->scope == SYNC_FILE ? node_hold_by_number(f, s->file) : NULL;
+    return s->scope == SYNC_FILE ? node_hold_by_number(f, s->file) : nullptr;
 }
 
 bool filesystem_sync_hangs(struct filesystem *f, const struct disk_sync *s) {
@@ -95,7 +95,7 @@ int filesystem_end_sync(struct filesystem *f, const struct disk_sync *s) {
     if (s->scope == SYNC_NOTHING) return 0;
     bool failed = filesystem_fault_occurs(f, s->error_ppm, &f->counters.sync_errors);
     bool lies = !failed && filesystem_fault_occurs(f, s->lie_ppm, &f->counters.syncs_lied);
-    struct node *hit = failed || lies ? hold_file_of(f, s) : NULL;
+    struct node *hit = failed || lies ? hold_file_of(f, s) : nullptr;
     file_count(f, hit, s->caller, (struct fault_evidence){.affected = 1});
     node_drop(f, hit);
     if (lies) return 0;

@@ -47,7 +47,7 @@ struct child {
 uint64_t stat_field(const char *name_end, int field) {
     const char *at = name_end;
     for (int i = 2; at && i < field; i++) at = strchr(at + 1, ' ');
-    return at ? strtoull(at, NULL, 10) : 0;
+    return at ? strtoull(at, nullptr, 10) : 0;
 }
 
 static int open_pidfd(int folder, pid_t id) {

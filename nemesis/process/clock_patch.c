@@ -22,7 +22,7 @@
 #define OFFSET_NS_MAX (INT64_C(1) << 62) /* adding this offset to a clock reading cannot overflow */
 
 #if !defined(__x86_64__) && !defined(__aarch64__)
-const struct clock_stub clock_stub = {0};
+const struct clock_stub clock_stub = {};
 #endif
 
 static const clockid_t adjusted_clocks[ADJUSTED_CLOCKS] = {CLOCK_REALTIME, CLOCK_TAI, CLOCK_MONOTONIC,
@@ -58,7 +58,7 @@ static bool is_own_vdso(int memory, uint64_t vdso) {
 
 static bool redirect_entry(int memory, uint64_t vdso, uint64_t stub, const struct vdso_entry *entry) {
     void *image = dlopen("linux-vdso.so.1", RTLD_LAZY | RTLD_NOLOAD);
-    const uint8_t *original = image ? dlsym(image, entry->name) : NULL;
+    const uint8_t *original = image ? dlsym(image, entry->name) : nullptr;
     if (image) dlclose(image);
     if (!original) return false;
 
@@ -100,13 +100,13 @@ int clock_patch(const struct process *p, pid_t pid, struct error *e) {
 /* Patches a test process and also changes its clock, as a kernel may allow /proc/PID/mem writes only during ptrace. */
 const char *process_clock_unavailable(void) {
     static struct error why;
-    const char *const argv[] = {"sleep", "60", NULL};
+    const char *const argv[] = {"sleep", "60", nullptr};
     struct process_options o = {.argv = argv, .output = -1, .network = -1, .pass = -1, .patch_clock = true};
     struct process *p = process_start(&o, &why);
     if (!p) return why.text;
     int failed = process_clock(p, (struct clock_condition){.wall_offset_ns = NS_PER_S}, &why);
     process_free(p);
-    return failed ? why.text : NULL;
+    return failed ? why.text : nullptr;
 }
 
 __extension__ typedef __int128 int128;
@@ -178,7 +178,7 @@ int process_clock(struct process *p, struct clock_condition c, struct error *e) 
 
 int process_clock_read(struct process *p, uint64_t *wall_ns, uint64_t *monotonic_ns) {
     pthread_mutex_lock(&p->exec_lock);
-    int failed = update_processes(p, NULL);
+    int failed = update_processes(p, nullptr);
     pthread_mutex_unlock(&p->exec_lock);
     int64_t wall = (int64_t)clock_ns(CLOCK_REALTIME), monotonic = (int64_t)clock_ns(CLOCK_MONOTONIC);
     *wall_ns = (uint64_t)(wall + adjustment_ns(&p->slot, 0, wall));
@@ -188,6 +188,6 @@ int process_clock_read(struct process *p, uint64_t *wall_ns, uint64_t *monotonic
 
 void process_clock_refresh(struct process *p) {
     if (!p->slot.lines[0].base_ns || pthread_mutex_trylock(&p->exec_lock)) return;
-    update_processes(p, NULL);
+    update_processes(p, nullptr);
     pthread_mutex_unlock(&p->exec_lock);
 }

@@ -67,7 +67,7 @@ static void serve_requests(const struct confinement_view *view, const int hidden
             if (view) mounts_provide(view, hidden, &(struct confinement_mount){q.real, q.name, q.read_only});
             break;
         case GUARD_LEAVE_PROC: mounts_leave_proc(); break;
-        case GUARD_AWAIT_EXITS: wait(NULL); break; /* with SIGCHLD ignored, it returns when no child is left */
+        case GUARD_AWAIT_EXITS: wait(nullptr); break; /* with SIGCHLD ignored, it returns when no child is left */
         case GUARD_ANSWER: send(CHANNEL_FD, "", 1, MSG_NOSIGNAL); break;
         }
     }
@@ -75,11 +75,11 @@ static void serve_requests(const struct confinement_view *view, const int hidden
 
 /* The guard reaps orphans by ignoring SIGCHLD. It closes all descriptors, so that it keeps no socket or disk open. */
 static _Noreturn void guard_run(const struct confinement_options *o, int channel) {
-    struct setup_result r = {0};
-    int hidden[COVERED_FOLDERS] = {0};
+    struct setup_result r = {};
+    int hidden[COVERED_FOLDERS] = {};
     sigset_t all;
     sigfillset(&all);
-    sigprocmask(SIG_SETMASK, &all, NULL);
+    sigprocmask(SIG_SETMASK, &all, nullptr);
     signal(SIGCHLD, SIG_IGN);
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     umask(0);
@@ -99,7 +99,7 @@ static int start_guard(struct confinement *c, struct setup_result *r) {
     int channel[2];
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel)) return record_failure(r, "a socket pair");
     c->channel = channel[0];
-    c->guard = (pid_t)syscall(SYS_clone, NAMESPACE_FLAGS | SIGCHLD, NULL, NULL, NULL, NULL);
+    c->guard = (pid_t)syscall(SYS_clone, NAMESPACE_FLAGS | SIGCHLD, nullptr, nullptr, nullptr, nullptr);
     if (c->guard == 0)
         guard_run(&(struct confinement_options){first->host_name, first->hosts, first->network, c->view,
                                                 first->needs_dns, first->resolver_options},
@@ -141,7 +141,7 @@ static int join_sandbox(struct confinement *c, struct setup_result *r) {
     first->sandbox_number = c->view->sandbox_number;
     first->sandbox_ipc = ipc;
     confinement_free(first->pause);
-    first->pause = NULL;
+    first->pause = nullptr;
     return 0;
 }
 
@@ -176,7 +176,7 @@ static int join_pause(struct confinement *c, struct error *e) {
 
     c->shares_pids = dup3(first->pause->handles[PIDS], c->handles[PIDS], O_CLOEXEC) >= 0;
     pid_t helper = c->shares_pids ? fork_inside(c) : -1;
-    if (helper == 0) _exit(enter_files(c) || mounts_make_proc(&(struct setup_result){0}) ? errno : 0);
+    if (helper == 0) _exit(enter_files(c) || mounts_make_proc(&(struct setup_result){}) ? errno : 0);
     int status = W_EXITCODE(errno, 0);
     while (helper > 0 && waitpid(helper, &status, 0) < 0 && errno == EINTR) continue;
     return status ? error_set(e, "cannot share the pod's process ids: %s", strerror(WEXITSTATUS(status))) : 0;
@@ -190,7 +190,7 @@ static void forget_guard(struct confinement *c) {
 }
 
 static int boot(struct confinement *c, struct error *e) {
-    struct setup_result r = {0};
+    struct setup_result r = {};
     if (start_guard(c, &r) || open_namespaces(c, &r) || join_sandbox(c, &r)) {
         bool has_cure = r.error == EPERM || r.error == ENOSPC;
         return error_set(e, "cannot confine the nodes: cannot set up %s: %s%s%s", r.subject, strerror(r.error),
@@ -208,10 +208,10 @@ static void shut_down(struct confinement *c) {
     if (c->channel >= 0) close(c->channel);
     if (c->guard > 0) kill(c->guard, SIGKILL);
     if (c->init >= 0) {
-        while (waitid(WAIT_FOR_PIDFD, (id_t)c->init, &(siginfo_t){0}, WEXITED | __WALL) && errno == EINTR) continue;
+        while (waitid(WAIT_FOR_PIDFD, (id_t)c->init, &(siginfo_t){}, WEXITED | __WALL) && errno == EINTR) continue;
         close(c->init);
     }
-    while (c->guard > 0 && waitpid(c->guard, NULL, __WALL) < 0 && errno == EINTR) continue;
+    while (c->guard > 0 && waitpid(c->guard, nullptr, __WALL) < 0 && errno == EINTR) continue;
     forget_guard(c);
 }
 
@@ -221,11 +221,11 @@ struct confinement *confinement_new(const struct confinement_options *o, struct 
     c->needs_dns = o->needs_dns;
     c->resolver_options = xstrdup(o->resolver_options ? o->resolver_options : "");
     c->first = c->containers[0] = c;
-    pthread_mutex_init(&c->lock, NULL);
+    pthread_mutex_init(&c->lock, nullptr);
     forget_guard(c);
     if (boot(c, e) == 0) return c;
     confinement_free(c);
-    return NULL;
+    return nullptr;
 }
 
 struct confinement *confinement_add_container(struct confinement *c, uint8_t number) {
@@ -233,7 +233,7 @@ struct confinement *confinement_add_container(struct confinement *c, uint8_t num
     if (c->containers[number]) return c->containers[number];
     struct confinement *added = xcalloc(1, sizeof *added);
     added->first = c;
-    pthread_mutex_init(&added->lock, NULL);
+    pthread_mutex_init(&added->lock, nullptr);
     forget_guard(added);
 
     pthread_mutex_lock(&c->lock);
@@ -254,7 +254,7 @@ void confinement_stop_containers(struct confinement *c) {
         if (!other) continue;
         pthread_mutex_lock(&other->lock);
         shut_down(other);
-        other->view = NULL;
+        other->view = nullptr;
         pthread_mutex_unlock(&other->lock);
     }
 }
@@ -347,10 +347,10 @@ int confinement_open_linked_folder(const struct confinement *c, const char *path
 }
 
 void visit_numbered_folders(int parent, long first, folder_visitor *visit, void *ctx) {
-    DIR *d = parent < 0 ? NULL : fdopendir(parent);
+    DIR *d = parent < 0 ? nullptr : fdopendir(parent);
     if (!d) return;
     for (const struct dirent *entry; (entry = readdir(d));) {
-        long number = strtol(entry->d_name, NULL, 10);
+        long number = strtol(entry->d_name, nullptr, 10);
         int folder = number < first ? -1 : openat(dirfd(d), entry->d_name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         if (folder < 0) continue;
         visit(ctx, folder, (pid_t)number);
@@ -393,7 +393,7 @@ pid_t confinement_fork(struct confinement *c) {
 /* Only a process within the guard's PID namespace can create one below it. So a helper clones the init as its own
  * sibling, and exits with 0 or an errno value. Returns only in the init, which sends the id that harrow sees. */
 static void clone_init(int channel) {
-    long pid = syscall(SYS_clone, CLONE_NEWPID | CLONE_PARENT | SIGCHLD, NULL, NULL, NULL, NULL);
+    long pid = syscall(SYS_clone, CLONE_NEWPID | CLONE_PARENT | SIGCHLD, nullptr, nullptr, nullptr, nullptr);
     if (pid != 0) _exit(pid < 0 ? errno : 0);
     char id[16] = "";
     if (readlink("/proc/self", id, sizeof id - 1) < 0 || write(channel, id, sizeof id) < 0) _exit(1);
@@ -421,7 +421,7 @@ static pid_t adopt_init(struct confinement *c, pid_t helper, int channel) {
     int error = errno;
     if (pids >= 0) close(pids);
     kill(pid, SIGKILL);
-    waitpid(pid, NULL, 0);
+    waitpid(pid, nullptr, 0);
     errno = error;
     return -1;
 }
@@ -495,7 +495,7 @@ static int join_user_of_init(void) {
 
 int confinement_enter(const struct confinement *c) {
     if (setns(c->handles[IPC], 0) || setns(c->handles[HOST], 0) || enter_files(c)) return -1;
-    if (getpid() == 1 && mounts_make_proc(&(struct setup_result){0})) return -1;
+    if (getpid() == 1 && mounts_make_proc(&(struct setup_result){})) return -1;
     if (!c->user.uid && !c->user.gid) return 0;
     if (c->init >= 0 && join_user_of_init() == 0) return forbid_other_ids(c->user);
     struct user_ids own = {geteuid(), getegid()};
@@ -522,7 +522,7 @@ void confinement_set_groups(struct confinement *c, const struct user_groups *gro
 }
 
 struct user_groups confinement_groups(const struct confinement *c) {
-    return c ? c->groups : (struct user_groups){0};
+    return c ? c->groups : (struct user_groups){};
 }
 
 bool confinement_emulates_users(const struct confinement *c) {
@@ -590,7 +590,7 @@ int confinement_drop_capabilities(void) {
 const char *confinement_unavailable(void) {
     static struct error why;
     struct confinement *c = confinement_new(&(struct confinement_options){"trial", "", -1}, &why);
-    const char *answer = c ? NULL : why.text;
+    const char *answer = c ? nullptr : why.text;
     confinement_free(c);
     return answer;
 }

@@ -48,7 +48,7 @@ static int change_mount_flags(const char *path, uint64_t set, uint64_t clear) {
     struct statfs st;
     if (statfs(path, &st)) return -1;
     uint64_t flags = (uint64_t)st.f_flags & (MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC);
-    return mount(NULL, path, NULL, MS_REMOUNT | MS_BIND | ((flags | set) & ~clear), NULL);
+    return mount(nullptr, path, nullptr, MS_REMOUNT | MS_BIND | ((flags | set) & ~clear), nullptr);
 }
 
 /* Copies the fifth field of a line of mountinfo, and decodes its \ooo escapes. */
@@ -95,14 +95,14 @@ static int change_mount_tree(const char *path, uint64_t set, uint64_t clear, str
 
 /* Makes `path` a mount of its own, and changes it and all mounts below it. Does nothing if the path is missing. */
 static int remount(const char *path, uint64_t set, uint64_t clear, struct setup_result *r) {
-    if (mount(path, path, NULL, MS_BIND | MS_REC, NULL)) return errno == ENOENT ? 0 : record_failure(r, path);
+    if (mount(path, path, nullptr, MS_BIND | MS_REC, nullptr)) return errno == ENOENT ? 0 : record_failure(r, path);
     return change_mount_tree(path, set, clear, r);
 }
 
 /* What the confinement shows of the machine's /tmp is mounted below its own, and so stays read-only. */
 int confinement_protect_files(void) {
     struct setup_result unused;
-    if (unshare(CLONE_NEWNS) || mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL)) return -1;
+    if (unshare(CLONE_NEWNS) || mount("none", "/", nullptr, MS_REC | MS_PRIVATE, nullptr)) return -1;
     if (change_mount_tree("/", MS_RDONLY, 0, &unused) || change_mount_flags("/tmp", 0, MS_RDONLY)) return -1;
     return chdir("/tmp");
 }
@@ -117,7 +117,7 @@ struct listing { /* reads a folder without opendir, which allocates memory */
 static const struct dirent64 *next_entry(struct listing *l) {
     if (l->at == l->size) {
         l->at = 0;
-        if ((l->size = getdents64(l->folder, l->entries, sizeof l->entries)) <= 0) return NULL;
+        if ((l->size = getdents64(l->folder, l->entries, sizeof l->entries)) <= 0) return nullptr;
     }
     const struct dirent64 *entry = (const void *)(l->entries + l->at);
     l->at += entry->d_reclen;
@@ -126,7 +126,7 @@ static const struct dirent64 *next_entry(struct listing *l) {
 
 /* The folders of processes, and links into them, must stay writable. */
 int mounts_make_proc(struct setup_result *r) {
-    if (mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL)) return record_failure(r, "/proc");
+    if (mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, nullptr)) return record_failure(r, "/proc");
     struct listing l = {open("/proc", O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
     for (const struct dirent64 *entry; (entry = next_entry(&l));) {
         char path[sizeof r->subject];
@@ -149,7 +149,7 @@ static int protect_devices(struct setup_result *r) {
     for (size_t i = 0; i < sizeof harmless_devices / sizeof *harmless_devices; i++)
         if (remount(harmless_devices[i], MS_RDONLY, MS_NODEV, r)) return -1;
     if (mount("devpts", "/dev/pts", "devpts", MS_NOSUID | MS_NOEXEC, "newinstance,ptmxmode=0666") == 0)
-        mount("/dev/pts/ptmx", "/dev/ptmx", NULL, MS_BIND, NULL);
+        mount("/dev/pts/ptmx", "/dev/ptmx", nullptr, MS_BIND, nullptr);
     return 0;
 }
 
@@ -159,16 +159,16 @@ static int replace_file(const char *path, const char *stage, const char *text, s
     int file = open(stage, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
     bool written = file >= 0 && write(file, text, strlen(text)) == (ssize_t)strlen(text);
     if (file >= 0) close(file);
-    return !written || mount(stage, path, NULL, MS_BIND, NULL) ? record_failure(r, path) : 0;
+    return !written || mount(stage, path, nullptr, MS_BIND, nullptr) ? record_failure(r, path) : 0;
 }
 
 /* /sys lists the interfaces of the network namespace that mounted it. Some containers refuse a new mount of it. */
 static void list_own_interfaces(void) {
     if (mkdir(STAGE "/sys", 0755) ||
-        mount("sysfs", STAGE "/sys", "sysfs", MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL))
+        mount("sysfs", STAGE "/sys", "sysfs", MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC, nullptr))
         return;
-    mount(STAGE "/sys/class/net", "/sys/class/net", NULL, MS_BIND, NULL);
-    mount(STAGE "/sys/devices/virtual/net", "/sys/devices/virtual/net", NULL, MS_BIND, NULL);
+    mount(STAGE "/sys/class/net", "/sys/class/net", nullptr, MS_BIND, nullptr);
+    mount(STAGE "/sys/devices/virtual/net", "/sys/devices/virtual/net", nullptr, MS_BIND, nullptr);
 }
 
 static int mount_memory(const char *path, struct setup_result *r) {
@@ -203,7 +203,7 @@ void mount_hidden_entry(int hidden, const char *folder, const char *name) {
         char target[PATH_MAX] = "";
         if (readlink(from, target, sizeof target - 1) > 0 && symlink(target, to)) return;
     } else if ((S_ISDIR(st.st_mode) ? mkdir(to, 0755) : mknod(to, S_IFREG, 0)) == 0 || errno == EEXIST) {
-        mount(from, to, NULL, MS_BIND | MS_REC, NULL);
+        mount(from, to, nullptr, MS_BIND | MS_REC, nullptr);
     }
 }
 
@@ -226,7 +226,7 @@ static void fill_private_folder(int covered, const char *path, bool whole) {
 static int bind_descriptor(int source, const char *to, struct setup_result *r) {
     char from[32];
     snprintf(from, sizeof from, "%s/%d", own_descriptors, source);
-    return mount(from, to, NULL, MS_BIND | MS_REC, NULL) ? record_failure(r, to) : 0;
+    return mount(from, to, nullptr, MS_BIND | MS_REC, nullptr) ? record_failure(r, to) : 0;
 }
 
 /* `tmp` is the open /tmp of a view, or -1. */
@@ -263,14 +263,14 @@ static int enter_image(int image, int machine, struct setup_result *r) {
     static const char *const taken_over[] = {"proc", "sys"};
     static const char *const replaced[] = {"/etc/hosts", "/etc/hostname", "/etc/resolv.conf"};
     if (mkdir(STAGE "/root", 0755) || bind_descriptor(image, STAGE "/root", r)) return record_failure(r, "the image");
-    if (chdir(STAGE "/root") || mount(".", "/", NULL, MS_MOVE, NULL) || chroot("."))
+    if (chdir(STAGE "/root") || mount(".", "/", nullptr, MS_MOVE, nullptr) || chroot("."))
         return record_failure(r, "the image as the root directory");
     if (fchdir(machine)) return record_failure(r, "/");
     for (size_t i = 0; i < sizeof taken_over / sizeof *taken_over; i++) {
         char to[8];
         snprintf(to, sizeof to, "/%s", taken_over[i]);
         mkdir(to, 0755);
-        if (mount(taken_over[i], to, NULL, MS_BIND | MS_REC, NULL)) return record_failure(r, to);
+        if (mount(taken_over[i], to, nullptr, MS_BIND | MS_REC, nullptr)) return record_failure(r, to);
     }
     if (make_devices(machine, r)) return -1;
     mkdir("/etc", 0755);
@@ -280,7 +280,7 @@ static int enter_image(int image, int machine, struct setup_result *r) {
     }
     for (int i = 0; i < PRIVATE_FOLDERS; i++) mkdir(private_folders[i], 0755);
     /* An ordinary folder for confinement_link_output covers the guard's descriptors, which stay out of reach. */
-    if (mkdir(STAGE "/fd", 0755) == 0) mount(STAGE "/fd", "/proc/1/fd", NULL, MS_BIND, NULL);
+    if (mkdir(STAGE "/fd", 0755) == 0) mount(STAGE "/fd", "/proc/1/fd", nullptr, MS_BIND, nullptr);
     return chdir("/") ? record_failure(r, "/") : 0;
 }
 
@@ -301,7 +301,7 @@ static int add_mount(const struct confinement_mount *m, int source, struct setup
     make_entry(m->target, is_known && !S_ISDIR(st.stx_mode));
     if (m->source ? bind_descriptor(source, m->target, r) : mount_memory(m->target, r)) return -1;
     /* A disk that harrow later mounts below a bound folder would be writable. */
-    if (mount("none", m->target, NULL, MS_REC | MS_PRIVATE, NULL)) return record_failure(r, m->target);
+    if (mount("none", m->target, nullptr, MS_REC | MS_PRIVATE, nullptr)) return record_failure(r, m->target);
     return m->read_only ? change_mount_tree(m->target, MS_RDONLY, 0, r) : 0;
 }
 
@@ -321,7 +321,8 @@ static bool would_cover_mount(const struct confinement_view *view, const char *p
 static void separate_parents(const struct confinement_view *view, const char *path, struct setup_result *r) {
     for (int i = 0; i < PRIVATE_FOLDERS; i++) {
         size_t size = strlen(private_folders[i]);
-        const char *end = path_is_within(path, private_folders[i]) && path[size] ? strchr(path + size + 1, '/') : NULL;
+        const char *end =
+            path_is_within(path, private_folders[i]) && path[size] ? strchr(path + size + 1, '/') : nullptr;
         if (!end) continue;
         char top[PATH_MAX];
         struct stat outer, inner;
@@ -354,7 +355,7 @@ static int open_source(const char *path, int *out, struct setup_result *r) {
 
 static int enter_view(const struct confinement_options *o, int hidden[COVERED_FOLDERS], struct setup_result *r) {
     const struct confinement_view *v = o->view;
-    int root, tmp, sandbox, sources[CONFINEMENT_MOUNTS_MAX] = {0};
+    int root, tmp, sandbox, sources[CONFINEMENT_MOUNTS_MAX] = {};
     if (open_source("/", &hidden[ROOT_FOLDER], r) || open_source(v->root, &root, r) || open_source(v->tmp, &tmp, r))
         return -1;
     if (open_source(v->sandbox, &sandbox, r)) return -1;
@@ -376,14 +377,14 @@ static int enter_view(const struct confinement_options *o, int hidden[COVERED_FO
 static int provide_linked_resolver_file(const struct confinement_options *o, struct setup_result *r) {
     char target[PATH_MAX] = "";
     if (access(RESOLVER_FILE, F_OK) == 0) return 0;
-    const char *in_run = readlink(RESOLVER_FILE, target, sizeof target - 1) > 0 ? strstr(target, "/run/") : NULL;
+    const char *in_run = readlink(RESOLVER_FILE, target, sizeof target - 1) > 0 ? strstr(target, "/run/") : nullptr;
     if (in_run) make_entry(in_run, true);
     if (!in_run || access(RESOLVER_FILE, F_OK)) return record_failure(r, RESOLVER_FILE);
     return replace_resolver_file(o, in_run, r);
 }
 
 int mounts_prepare(const struct confinement_options *o, int hidden[COVERED_FOLDERS], struct setup_result *r) {
-    if (mount("none", "/", NULL, MS_REC | MS_SLAVE, NULL)) return record_failure(r, "/");
+    if (mount("none", "/", nullptr, MS_REC | MS_SLAVE, nullptr)) return record_failure(r, "/");
     if (mounts_make_proc(r) || remount("/sys", MS_RDONLY, 0, r) || protect_devices(r)) return -1;
     for (int i = 0; i < PRIVATE_FOLDERS; i++) hidden[i] = open(private_folders[i], O_PATH | O_CLOEXEC);
     if (o->view) return enter_view(o, hidden, r);

@@ -26,7 +26,7 @@ union rights { /* the control data of a message with one or two descriptors */
 int descriptors_send(int socket, struct bytes data, const int *fds, size_t count) {
     union rights r = {.room = ""};
     struct iovec part = {(void *)(uintptr_t)data.data, data.size};
-    struct msghdr m = {NULL, 0, &part, 1, &r, CMSG_SPACE(count * sizeof *fds)};
+    struct msghdr m = {nullptr, 0, &part, 1, &r, CMSG_SPACE(count * sizeof *fds)};
     r.header = (struct cmsghdr){CMSG_LEN(count * sizeof *fds), SOL_SOCKET, SCM_RIGHTS};
     memcpy(r.room + CMSG_LEN(0), fds, count * sizeof *fds);
     return TEMP_FAILURE_RETRY(sendmsg(socket, &m, MSG_NOSIGNAL)) < 0 ? -1 : 0;
@@ -35,7 +35,7 @@ int descriptors_send(int socket, struct bytes data, const int *fds, size_t count
 ssize_t descriptors_receive(int socket, void *data, size_t size, int *fds, size_t count) {
     union rights r = {.room = ""};
     struct iovec part = {data, size};
-    struct msghdr m = {NULL, 0, &part, 1, &r, sizeof r};
+    struct msghdr m = {nullptr, 0, &part, 1, &r, sizeof r};
     ssize_t got = TEMP_FAILURE_RETRY(recvmsg(socket, &m, MSG_CMSG_CLOEXEC));
     for (size_t i = 0; i < count; i++) fds[i] = -1;
     if (r.header.cmsg_len == CMSG_LEN(count * sizeof *fds)) memcpy(fds, r.room + CMSG_LEN(0), count * sizeof *fds);

@@ -15,7 +15,7 @@ static bool is_hidden(const struct confinement *c, const char *folder, const cha
     snprintf(entry, sizeof entry, "%.*s", (int)strcspn(name, "/"), name);
     int own = *entry ? confinement_open_folder(c, folder) : -1;
     if (own < 0) return false;
-    bool is_absent = fstatat(own, entry, &(struct stat){0}, AT_SYMLINK_NOFOLLOW) != 0;
+    bool is_absent = fstatat(own, entry, &(struct stat){}, AT_SYMLINK_NOFOLLOW) != 0;
     close(own);
     return is_absent && access(path, F_OK) == 0;
 }

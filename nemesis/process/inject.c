@@ -43,8 +43,8 @@ static bool repeat_call(pid_t pid, struct user_regs_struct r) {
 
 /* Runs the process to the next entry or exit of a call. If it ends instead, its status stays to be collected. */
 static bool run_to_call(pid_t pid) {
-    for (int signal = 0; ptrace(PTRACE_SYSCALL, pid, NULL, signal) == 0;) {
-        siginfo_t info = {0};
+    for (int signal = 0; ptrace(PTRACE_SYSCALL, pid, nullptr, signal) == 0;) {
+        siginfo_t info = {};
         while (waitid(P_PID, (id_t)pid, &info, WEXITED | WNOWAIT | __WALL) && errno == EINTR) continue;
         if (info.si_code != CLD_TRAPPED) return false;
         if (info.si_status == SYSCALL_STOP) return true;
@@ -54,7 +54,7 @@ static bool run_to_call(pid_t pid) {
 }
 
 bool inject_call_after_exec(pid_t pid, int number, uint64_t argument) {
-    struct user_regs_struct own = {0};
+    struct user_regs_struct own = {};
     if (!run_to_call(pid)) return false; /* the exit of execve */
     return run_to_call(pid) && ptrace(PTRACE_GETREGSET, pid, NT_PRSTATUS, &(struct iovec){&own, sizeof own}) == 0 &&
            replace_call(pid, own, number, argument) && run_to_call(pid) && repeat_call(pid, own);

@@ -179,7 +179,7 @@ static enum answer sync_filesystem(struct syncs *s, const struct seccomp_notif *
 static bool exec_begin(struct process *p, pid_t thread) {
     pthread_mutex_lock(&p->exec_lock);
     if (p->exited_traced) return false;
-    if (ptrace(PTRACE_SEIZE, thread, NULL, PTRACE_O_TRACEEXEC | PTRACE_O_TRACESYSGOOD) == 0) return true;
+    if (ptrace(PTRACE_SEIZE, thread, nullptr, PTRACE_O_TRACEEXEC | PTRACE_O_TRACESYSGOOD) == 0) return true;
     if (errno == EPERM) error_set(&p->unpatched, "harrow cannot trace it; allow ptrace, and detach other tracers");
     return false;
 }
@@ -190,7 +190,7 @@ static bool await_stop(struct process *p, siginfo_t *info) {
         if (errno != EINTR) return false;
     if (info->si_code == CLD_TRAPPED) return true;
     p->exited_traced = info->si_pid == p->pid;
-    if (!p->exited_traced) waitpid(info->si_pid, NULL, __WALL | WNOHANG);
+    if (!p->exited_traced) waitpid(info->si_pid, nullptr, __WALL | WNOHANG);
     return false;
 }
 
@@ -200,16 +200,16 @@ static void change_user(pid_t pid) {
 }
 
 static void exec_end(struct process *p, pid_t thread, bool traced) {
-    siginfo_t info = {0};
+    siginfo_t info = {};
     /* Makes it stop also if the exec fails. ESRCH means that the exec has already changed its id. */
-    if (traced && ptrace(PTRACE_INTERRUPT, thread, NULL, NULL)) assert(errno == ESRCH);
+    if (traced && ptrace(PTRACE_INTERRUPT, thread, nullptr, nullptr)) assert(errno == ESRCH);
     while (traced && await_stop(p, &info)) {
         int event = info.si_status >> 8;
         struct error e;
         if (event == PTRACE_EVENT_EXEC && p->on_exec) p->on_exec(p->ctx, info.si_pid);
         bool unpatched = event == PTRACE_EVENT_EXEC && p->patch_clock && clock_patch(p, info.si_pid, &e);
         if (event == PTRACE_EVENT_EXEC) change_user(info.si_pid);
-        if (ptrace(PTRACE_DETACH, info.si_pid, NULL, event ? 0 : info.si_status)) continue; /* it was killed */
+        if (ptrace(PTRACE_DETACH, info.si_pid, nullptr, event ? 0 : info.si_status)) continue; /* it was killed */
         if (unpatched) p->unpatched = e;
         break;
     }
@@ -262,7 +262,7 @@ static bool disk_hangs(struct syncs *s) {
 
 static void receive_sync_call(struct syncs *s) {
     struct seccomp_notif *request; /* allocated each time, because the kernel requires it zeroed */
-    if (seccomp_notify_alloc(&request, NULL)) return;
+    if (seccomp_notify_alloc(&request, nullptr)) return;
     bool received = seccomp_notify_receive(s->listener, request) == 0; /* fails if the process died after poll */
     if (received && is_exec(&request->data)) {
         bool traced = exec_begin(s->process, (pid_t)request->pid);
@@ -286,7 +286,7 @@ static void receive_sync_call(struct syncs *s) {
         c->answer = s->filesystem ? sync_filesystem(s, request, c) : choose_answer(s, &c->sync.duration_ns);
         delay_call(s, c);
     }
-    seccomp_notify_free(request, NULL);
+    seccomp_notify_free(request, nullptr);
 }
 
 static struct call *pop_call(struct syncs *s) {
@@ -309,14 +309,14 @@ static void syncs_free(struct syncs *s) {
     close(s->listener);
     while (heap_top(&s->due)) free(pop_call(s));
     heap_free(&s->due);
-    seccomp_notify_free(NULL, s->response);
+    seccomp_notify_free(nullptr, s->response);
     free(s);
 }
 
 /* The thread calls this when it ends, and so does syncs_detach. The later of the two frees everything. */
 static void release(struct syncs *s) {
     if (!atomic_exchange(&s->is_released, true)) return;
-    s->process->syncs = NULL;
+    s->process->syncs = nullptr;
     s->process->pid = 0;
     process_free(s->process);
     syncs_free(s);
@@ -327,12 +327,12 @@ static void *serve_sync_calls(void *ctx) {
     struct pollfd fds[2] = {{.fd = s->listener, .events = POLLIN}, {.fd = s->wake, .events = POLLIN}};
     while (!fds[1].revents) {
         const struct heap_item *next = heap_top(&s->due);
-        struct timespec wait = {0};
+        struct timespec wait = {};
         if (next) {
             uint64_t now = monotonic_ns(), left = next->time_ns > now ? next->time_ns - now : 0;
             wait = (struct timespec){(time_t)(left / NS_PER_S), (long)(left % NS_PER_S)};
         }
-        if (ppoll(fds, 2, next ? &wait : NULL, NULL) < 0) continue; /* EINTR */
+        if (ppoll(fds, 2, next ? &wait : nullptr, nullptr) < 0) continue; /* EINTR */
         answer_due_calls(s);
         if (fds[0].revents & POLLIN)
             receive_sync_call(s);
@@ -340,7 +340,7 @@ static void *serve_sync_calls(void *ctx) {
             break; /* all filtered processes have exited */
     }
     release(s);
-    return NULL;
+    return nullptr;
 }
 
 struct syncs *syncs_start(int listener, struct filesystem *filesystem, struct process *p, struct error *e) {
@@ -348,13 +348,13 @@ struct syncs *syncs_start(int listener, struct filesystem *filesystem, struct pr
     *s = (struct syncs){p, listener, eventfd(0, EFD_CLOEXEC), .filesystem = filesystem,
                         .lock = PTHREAD_MUTEX_INITIALIZER};
     prng_seed(&s->prng, 0, 0);
-    int error = s->wake < 0 ? errno : -seccomp_notify_alloc(NULL, &s->response);
+    int error = s->wake < 0 ? errno : -seccomp_notify_alloc(nullptr, &s->response);
     if (!error) error = thread_start(&s->thread, serve_sync_calls, s);
     if (error == 0) return s;
     error_set(e, "cannot watch %s: %s; seccomp user notification needs Linux 5.5 or later", p->name, strerror(error));
     syncs_free(s);
     errno = error;
-    return NULL;
+    return nullptr;
 }
 
 void process_syncs(struct process *p, const struct disk_condition *c, uint64_t seed) {
@@ -368,7 +368,7 @@ void process_syncs(struct process *p, const struct disk_condition *c, uint64_t s
 
 struct disk_counters process_sync_counters(const struct process *p) {
     struct syncs *s = p->syncs;
-    if (!s) return (struct disk_counters){0};
+    if (!s) return (struct disk_counters){};
     pthread_mutex_lock(&s->lock);
     struct disk_counters c = s->counters;
     pthread_mutex_unlock(&s->lock);
@@ -377,7 +377,7 @@ struct disk_counters process_sync_counters(const struct process *p) {
 
 void syncs_stop(struct syncs *s) {
     eventfd_write(s->wake, 1);
-    pthread_join(s->thread, NULL);
+    pthread_join(s->thread, nullptr);
     syncs_free(s);
 }
 
@@ -391,10 +391,10 @@ const char *process_syncs_unavailable(void) {
     syncs_build_filter();
     pid_t child = fork();
     if (child == 0)
-        _exit(syncs_install_filter(&(struct process_options){0}) >= 0 ? 0 : errno > 0 && errno < 255 ? errno : 255);
+        _exit(syncs_install_filter(&(struct process_options){}) >= 0 ? 0 : errno > 0 && errno < 255 ? errno : 255);
     int status = 0;
     while (child > 0 && waitpid(child, &status, 0) == -1 && errno == EINTR) continue;
-    if (child > 0 && WIFEXITED(status) && WEXITSTATUS(status) == 0) return NULL;
+    if (child > 0 && WIFEXITED(status) && WEXITSTATUS(status) == 0) return nullptr;
     snprintf(why, sizeof why, "seccomp user notifications are not allowed here: %s (they need Linux 5.0 or later)",
              child > 0 && WIFEXITED(status) ? strerror(WEXITSTATUS(status)) : "cannot create a child process");
     return why;

@@ -35,7 +35,7 @@ char *process_find(const char *name, struct error *e) {
     if (strchr(name, '/')) return xstrdup(name);
     char *found = program_find(name);
     if (!found) error_set(e, "%s: there is no such program in PATH; install it, or give its full path", name);
-    char *folder = found && *found != '/' ? getcwd(NULL, 0) : NULL;
+    char *folder = found && *found != '/' ? getcwd(nullptr, 0) : nullptr;
     if (!folder) return found;
     char *absolute = xformat("%s/%s", folder, found); /* the program starts in another folder */
     free(folder);
@@ -67,12 +67,12 @@ const char **environment_join(const char *const *base, const char *const *more) 
 static void reset_signals(void) {
     struct sigaction ignore = {.sa_handler = SIG_IGN}, plain = {.sa_handler = SIG_DFL};
     for (int i = 1; i < NSIG; i++) { /* fails harmlessly for SIGKILL and SIGSTOP */
-        sigaction(i, &ignore, NULL);
-        sigaction(i, &plain, NULL);
+        sigaction(i, &ignore, nullptr);
+        sigaction(i, &plain, nullptr);
     }
     sigset_t none;
     sigemptyset(&none);
-    sigprocmask(SIG_SETMASK, &none, NULL);
+    sigprocmask(SIG_SETMASK, &none, nullptr);
 }
 
 static bool is_watched(const struct process_options *o) {
@@ -169,7 +169,7 @@ static pid_t fork_child(struct launch *l) {
         _exit(send(l->channel, &r, sizeof r, MSG_NOSIGNAL) == (ssize_t)sizeof r ? 127 : 126);
     }
     int error = errno;
-    pthread_sigmask(SIG_SETMASK, &old, NULL);
+    pthread_sigmask(SIG_SETMASK, &old, nullptr);
     errno = error;
     return pid;
 }
@@ -197,8 +197,9 @@ static int launch_child(struct process *p, struct launch *l, struct error *e) {
 
 struct process *process_start(const struct process_options *o, struct error *e) {
     struct launch l = {.options = o, .program = o->in_image ? xstrdup(o->in_image) : process_find(o->argv[0], e)};
-    if (!l.program) return NULL;
-    l.environment = environment_join(o->in_image ? (const char *const[]){NULL} : (const char *const *)environ, o->env);
+    if (!l.program) return nullptr;
+    l.environment =
+        environment_join(o->in_image ? (const char *const[]){nullptr} : (const char *const *)environ, o->env);
     struct process *p = xcalloc(1, sizeof *p);
     *p = (struct process){.name = xstrdup(o->argv[0]),
                           .pidfd = -1,
@@ -214,7 +215,7 @@ struct process *process_start(const struct process_options *o, struct error *e) 
         int error = errno;
         process_free(p);
         errno = error;
-        p = NULL;
+        p = nullptr;
     } else {
         pthread_mutex_lock(&p->children.lock);
         p->confinement = o->confinement; /* only now, so that a failed start kills no other process */
@@ -232,7 +233,7 @@ pid_t process_spawn(const struct process_options *o, struct error *e) {
     pid_t pid = p->pid;
     if (p->syncs) {
         pthread_mutex_lock(&p->children.lock);
-        p->confinement = NULL; /* the thread may outlive it */
+        p->confinement = nullptr; /* the thread may outlive it */
         pthread_mutex_unlock(&p->children.lock);
         syncs_detach(p->syncs);
     } else {

@@ -71,7 +71,7 @@ static void visit_if_member(void *walk, int folder, pid_t id) {
 
 static void deliver(void *delivery, int folder, pid_t id) {
     struct delivery *d = delivery;
-    d->sent |= syscall(SYS_pidfd_send_signal, folder, d->signal, NULL, 0) == 0;
+    d->sent |= syscall(SYS_pidfd_send_signal, folder, d->signal, nullptr, 0) == 0;
 }
 
 void family_each(const struct confinement *c, int family, folder_visitor *visit, void *ctx) {
@@ -121,14 +121,14 @@ void each_process(const struct process *p, folder_visitor *visit, void *ctx) {
  * id cannot yet be reused. waitid also reports the stop at an exec, which is no exit. */
 static bool reap_if_exited(struct process *p, bool wait) {
     if (p->ended) return true;
-    siginfo_t info = {0};
+    siginfo_t info = {};
     int got;
     do got = waitid(P_PID, (id_t)p->pid, &info, WEXITED | WNOWAIT | (wait ? 0 : WNOHANG));
     while ((got < 0 && errno == EINTR) || (got == 0 && wait && info.si_code == CLD_TRAPPED));
     if (got == 0 && (info.si_pid == 0 || info.si_code == CLD_TRAPPED)) return false;
     slow_set_percent(p, 0);
     process_signal_all(p, SIGKILL);
-    struct rusage used = {0};
+    struct rusage used = {};
     pthread_mutex_lock(&p->exec_lock); /* or the tracer could wait for a process that we have reaped */
     while (wait4(p->pid, &p->status, 0, &used) < 0 && errno == EINTR) continue;
     pthread_mutex_unlock(&p->exec_lock);
@@ -136,7 +136,7 @@ static bool reap_if_exited(struct process *p, bool wait) {
     if (p->has_aborted && WIFSIGNALED(p->status) && signal_is_crash(WTERMSIG(p->status)))
         p->status = W_EXITCODE(0, SIGABRT);
     while (shares_confinement(p) && family_signal(p, SIGKILL))
-        nanosleep(&(struct timespec){0, (long)STATE_POLL_NS}, NULL);
+        nanosleep(&(struct timespec){0, (long)STATE_POLL_NS}, nullptr);
     if (p->confinement && !shares_confinement(p)) confinement_await(p->confinement, true);
     uint64_t cpu_ns = duration_ns(used.ru_utime) + duration_ns(used.ru_stime);
     if (cpu_ns > p->ended_cpu_ns) p->ended_cpu_ns = cpu_ns;
@@ -173,7 +173,7 @@ void process_begin_kill(struct process *p) {
  * So this waits only until all threads have closed their files and left their namespaces. */
 static bool await_killed_init(struct process *p) {
     for (struct family_walk w = {.found = 1}; w.found;) {
-        nanosleep(&(struct timespec){0, (long)STATE_POLL_NS}, NULL);
+        nanosleep(&(struct timespec){0, (long)STATE_POLL_NS}, nullptr);
         w.found = 0;
         process_each_thread(p, read_namespace, &w);
     }
@@ -194,7 +194,7 @@ bool process_kill(struct process *p) {
 static const char *read_proc_stat(int folder, char *line, size_t line_size) {
     read_file_at(folder, "stat", line, line_size);
     const char *name_end = strrchr(line, ')');
-    return name_end && name_end[1] ? name_end + 2 : NULL;
+    return name_end && name_end[1] ? name_end + 2 : nullptr;
 }
 
 static void visit_threads(void *ctx, int folder, pid_t id) {
@@ -223,7 +223,7 @@ bool process_pause(struct process *p) {
         if (reap_if_exited(p, false)) return false;
         if (!running) return true;
         if (shares_confinement(p)) slow_set_paused(p, true); /* for a child that was forked meanwhile */
-        nanosleep(&(struct timespec){0, (long)STATE_POLL_NS}, NULL);
+        nanosleep(&(struct timespec){0, (long)STATE_POLL_NS}, nullptr);
     }
     return false;
 }
@@ -241,7 +241,7 @@ void process_slow(struct process *p, uint32_t percent) {
 /* Adds the user and system time of a process, and of the children that it has waited for. */
 static void add_cpu_ticks(void *total, int folder, pid_t id) {
     char line[1024];
-    unsigned long long t[4] = {0};
+    unsigned long long t[4] = {};
     const char *stat = read_proc_stat(folder, line, sizeof line);
     if (stat) sscanf(stat, "%*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %llu %llu %llu %llu", t, t + 1, t + 2, t + 3);
     *(uint64_t *)total += t[0] + t[1] + t[2] + t[3];
@@ -259,7 +259,7 @@ static void add_peak_memory(void *total, int folder, pid_t id) {
     char status[4096] = "";
     read_file_at(folder, "status", status, sizeof status - 1);
     const char *line = strstr(status, field);
-    if (line) *(uint64_t *)total += strtoull(line + strlen(field), NULL, 10) << 10;
+    if (line) *(uint64_t *)total += strtoull(line + strlen(field), nullptr, 10) << 10;
 }
 
 uint64_t process_peak_memory_bytes(const struct process *p) {

@@ -42,8 +42,8 @@ static void warn_if_unreadable(const char *path) {
 static void visit_links(const char *path, uint32_t depth, path_visitor *visit, void *ctx) {
     for (const char *name = path + 1, *end; depth < LINKS_MAX && *name; name = end + (*end == '/')) {
         end = strchrnul(name, '/');
-        char *given = xformat("%.*s", (int)(name - path), path), *folder = realpath(given, NULL);
-        char *link = folder ? xformat("%s/%.*s", folder, (int)(end - name), name) : NULL;
+        char *given = xformat("%.*s", (int)(name - path), path), *folder = realpath(given, nullptr);
+        char *link = folder ? xformat("%s/%.*s", folder, (int)(end - name), name) : nullptr;
         char target[PATH_MAX] = "";
         if (link && readlink(link, target, sizeof target - 1) > 0) {
             char *next = *target == '/' ? xstrdup(target) : xformat("%s/%s", folder, target);
@@ -95,7 +95,7 @@ void run_file_find(const char *text, path_visitor *visit, void *ctx) {
 
 static int copy_file(int from, int to, const struct stat *st) {
     ssize_t sent;
-    while ((sent = sendfile(to, from, NULL, INT_MAX)) > 0) continue;
+    while ((sent = sendfile(to, from, nullptr, INT_MAX)) > 0) continue;
     if (sent < 0 || futimens(to, (const struct timespec[]){st->st_mtim, st->st_mtim})) return -1;
     /* A user namespace may not know the owner. The copy then stays with the only user that it has. */
     return fchown(to, st->st_uid, st->st_gid) && errno != EINVAL && errno != EPERM ? -1 : 0;

@@ -18,7 +18,7 @@ static pthread_t slow_thread;
 
 static void sleep_until(uint64_t time_ns) {
     struct timespec t = {(time_t)(time_ns / NS_PER_S), (long)(time_ns % NS_PER_S)};
-    while (clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &t, NULL)) continue;
+    while (clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &t, nullptr)) continue;
 }
 
 /* Signals the unpaused processes whose share is `percent`, or all unpaused ones for 0. */
@@ -73,11 +73,11 @@ void slow_set_percent(struct process *p, uint32_t percent) {
     if (was_on && !on && !p->paused) process_signal_all(p, SIGCONT);
     bool last = before > 0 && slowed_count == 0;
     if (before == 0 && slowed_count == 1) {
-        int failed = thread_start(&slow_thread, run_duty_cycle, NULL);
+        int failed = thread_start(&slow_thread, run_duty_cycle, nullptr);
         assert(!failed);
     }
     pthread_mutex_unlock(&slow_lock);
-    if (last) pthread_join(slow_thread, NULL);
+    if (last) pthread_join(slow_thread, nullptr);
 }
 
 void slow_set_paused(struct process *p, bool paused) {

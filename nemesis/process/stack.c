@@ -51,7 +51,7 @@ static void add_frame(struct process_crash *crash, const struct crash_frame *f) 
 
 /* dwfl_module_addrdie needs an index of addresses, which clang does not write. */
 static Dwarf_Die *find_unit(Dwfl_Module *module, Dwarf_Addr pc, Dwarf_Addr *bias) {
-    Dwarf_Die *unit = NULL;
+    Dwarf_Die *unit = nullptr;
     while ((unit = dwfl_module_nextcu(module, unit, bias)) && dwarf_haspc(unit, pc - *bias) != 1) continue;
     return unit;
 }
@@ -67,14 +67,14 @@ static void add_source(struct process_crash *crash, Dwarf_Die *unit, Dwarf_Addr 
     Dwarf_Line *line = dwarf_getsrc_die(unit, pc);
     int number = 0;
     if (line && dwarf_lineno(line, &number) == 0)
-        copy_last_part(f->file, sizeof f->file, dwarf_linesrc(line, NULL, NULL));
+        copy_last_part(f->file, sizeof f->file, dwarf_linesrc(line, nullptr, nullptr));
     f->line = (uint32_t)number;
 
     /* The scopes of an address follow an inlined function to its definition; those of a DIE lead to its callers. */
-    Dwarf_Die *innermost = NULL, *scopes = NULL;
-    Dwarf_Files *files = NULL;
+    Dwarf_Die *innermost = nullptr, *scopes = nullptr;
+    Dwarf_Files *files = nullptr;
     int count = dwarf_getscopes(unit, pc, &innermost) > 0 ? dwarf_getscopes_die(innermost, &scopes) : 0;
-    dwarf_getsrcfiles(unit, &files, NULL);
+    dwarf_getsrcfiles(unit, &files, nullptr);
     for (int i = 0; i < count; i++) {
         int tag = dwarf_tag(&scopes[i]);
         const char *name = dwarf_diename(&scopes[i]);
@@ -86,7 +86,7 @@ static void add_source(struct process_crash *crash, Dwarf_Die *unit, Dwarf_Addr 
         snprintf(inlined.function, sizeof inlined.function, "%s", name ? name : "");
         add_frame(crash, &inlined);
         copy_last_part(f->file, sizeof f->file,
-                       dwarf_filesrc(files, number_of(&scopes[i], DW_AT_call_file), NULL, NULL));
+                       dwarf_filesrc(files, number_of(&scopes[i], DW_AT_call_file), nullptr, nullptr));
         f->line = (uint32_t)number_of(&scopes[i], DW_AT_call_line);
     }
     free(innermost);
@@ -94,15 +94,16 @@ static void add_source(struct process_crash *crash, Dwarf_Die *unit, Dwarf_Addr 
 }
 
 static void add_address(const struct walk *w, Dwarf_Addr pc) {
-    struct crash_frame f = {0};
+    struct crash_frame f = {};
     Dwfl_Module *module = dwfl_addrmodule(w->dwfl, pc);
     if (module) {
         Dwarf_Addr start, bias;
         GElf_Off offset;
         GElf_Sym symbol;
-        copy_last_part(f.object, sizeof f.object, dwfl_module_info(module, NULL, &start, NULL, NULL, NULL, NULL, NULL));
+        copy_last_part(f.object, sizeof f.object,
+                       dwfl_module_info(module, nullptr, &start, nullptr, nullptr, nullptr, nullptr, nullptr));
         f.offset = pc - start;
-        const char *name = dwfl_module_addrinfo(module, pc, &offset, &symbol, NULL, NULL, NULL);
+        const char *name = dwfl_module_addrinfo(module, pc, &offset, &symbol, nullptr, nullptr, nullptr);
         if (name && offset < symbol.st_size) {
             char *rust_name = rust_symbol_name(name); /* the symbol is often too long to be kept */
             snprintf(f.function, sizeof f.function, "%s", rust_name ? rust_name : name);
@@ -128,7 +129,7 @@ bool crash_read_stack(struct process_crash *crash, pid_t pid, pid_t tid, uint64_
     static const Dwfl_Callbacks callbacks = {.find_elf = open_object, .find_debuginfo = no_debug_file};
     struct walk w = {dwfl_begin(&callbacks), crash, tid, at};
     crash->frames_count = 0;
-    if (w.dwfl && dwfl_linux_proc_report(w.dwfl, tid) == 0 && dwfl_report_end(w.dwfl, NULL, NULL) == 0) {
+    if (w.dwfl && dwfl_linux_proc_report(w.dwfl, tid) == 0 && dwfl_report_end(w.dwfl, nullptr, nullptr) == 0) {
         dwfl_getmodules(w.dwfl, remember_walk, &w, 0);
         if (dwfl_linux_proc_attach(w.dwfl, pid, true) == 0) dwfl_getthread_frames(w.dwfl, tid, on_frame, &w);
     }

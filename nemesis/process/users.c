@@ -64,7 +64,7 @@ int users_get_groups(pid_t thread, const struct user_groups *groups, uint64_t si
 
 static struct user_ids read_wanted(pid_t pid) {
     struct rlimit limit;
-    if (prlimit(pid, RLIMIT_LOCKS, NULL, &limit) || limit.rlim_max != RLIM_INFINITY) return (struct user_ids){0};
+    if (prlimit(pid, RLIMIT_LOCKS, nullptr, &limit) || limit.rlim_max != RLIM_INFINITY) return (struct user_ids){};
     return (struct user_ids){(uint32_t)(~limit.rlim_cur >> 32), (uint32_t)~limit.rlim_cur};
 }
 
@@ -76,7 +76,7 @@ static bool is_still_root(pid_t pid) {
 }
 
 static int write_wanted(pid_t pid, struct user_ids ids) {
-    return prlimit(pid, RLIMIT_LOCKS, &(struct rlimit){~((uint64_t)ids.uid << 32 | ids.gid), RLIM_INFINITY}, NULL);
+    return prlimit(pid, RLIMIT_LOCKS, &(struct rlimit){~((uint64_t)ids.uid << 32 | ids.gid), RLIM_INFINITY}, nullptr);
 }
 
 bool users_note_call(pid_t thread, int number, uint64_t first, uint64_t second) {
@@ -107,5 +107,5 @@ int users_finish_change(pid_t pid) {
     char process[16];
     snprintf(process, sizeof process, "%d", pid);
     if (users_map(process, read_wanted(pid), (struct user_ids){geteuid(), getegid()})) return -1;
-    return write_wanted(pid, (struct user_ids){0});
+    return write_wanted(pid, (struct user_ids){});
 }

@@ -43,7 +43,7 @@ static int on_head(parser *p) {
     free(r->path);
     r->path = xformat("%.*s", (int)r->target.size, (const char *)r->target.data);
     r->path[strcspn(r->path, "?")] = 0;
-    const char *host = *r->path == '/' ? NULL : strstr(r->path, "://"); /* a request to a proxy has the whole URL */
+    const char *host = *r->path == '/' ? nullptr : strstr(r->path, "://"); /* a request to a proxy has the whole URL */
     r->heads = (struct request_heads){r->heads.count + 1, r->heads_method, host ? strchrnul(host + 3, '/') : r->path};
     return 0;
 }
@@ -64,7 +64,7 @@ static const parser_callbacks callbacks = {
 /* Returns the end of the request or of the text, whichever comes first, or NULL if the text is not HTTP/1. */
 static const char *parse(struct request_reader *r, const char *at, const char *end) {
     const char *next = PARSER_READ(&r->parser, &callbacks, at, (size_t)(end - at));
-    return PARSER_STATUS(&r->parser) == HPE_OK || PARSER_STATUS(&r->parser) == HPE_PAUSED ? next : NULL;
+    return PARSER_STATUS(&r->parser) == HPE_OK || PARSER_STATUS(&r->parser) == HPE_PAUSED ? next : nullptr;
 }
 
 struct request_reader *request_reader_new(void) {
@@ -87,7 +87,7 @@ static bool is_token_character(char c) {
 static const char *read_method(struct request_reader *r, const char *at, const char *end) {
     for (; at < end && *at != ' '; at++) {
         if (!r->method_size && (*at == '\r' || *at == '\n')) continue;
-        if (!is_token_character(*at) || r->method_size == METHOD_BYTES_MAX) return NULL;
+        if (!is_token_character(*at) || r->method_size == METHOD_BYTES_MAX) return nullptr;
         r->method[r->method_size++] = *at;
     }
     if (at == end) return end;
@@ -96,7 +96,7 @@ static const char *read_method(struct request_reader *r, const char *at, const c
     const char *known = strcmp(r->method, "CONNECT") == 0 ? "CONNECT " : "GET "; /* CONNECT's target has no path */
     PARSER_START(&r->parser, &callbacks);
     r->is_parsing = true;
-    return r->method_size && parse(r, known, known + strlen(known)) ? at + 1 : NULL;
+    return r->method_size && parse(r, known, known + strlen(known)) ? at + 1 : nullptr;
 }
 
 struct request_heads request_reader_read(struct request_reader *r, struct bytes piece) {

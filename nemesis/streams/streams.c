@@ -105,7 +105,7 @@ static struct segment_fate end_connection(struct passage p, struct forged_segmen
 /* Combines the faults that hit the connection's request: delays add up, and the first abort or status counts. */
 static struct stream_condition choose_effects(struct streams *all, struct passage p, bool is_answer) {
     const struct request_heads *request = &p.connection->request;
-    struct stream_condition sum = {0};
+    struct stream_condition sum = {};
     EACH_RULE(r, all) {
         const struct stream_condition *c = &r->spec->stream;
         const char *method = r->spec->http_method, *path = r->spec->http_path;
@@ -128,7 +128,7 @@ static struct stream_condition choose_effects(struct streams *all, struct passag
  * passes. The server then retransmits the rest, which begins where the forged answer does. */
 static struct forged_segment replace_answer(const struct connection *c, const struct segment *s) {
     int32_t before = (int32_t)(c->answer_at - s->sequence);
-    if (before < 0 || !s->data.size) return (struct forged_segment){0};
+    if (before < 0 || !s->data.size) return (struct forged_segment){};
     if (before == 0) return forged_answer(c, s->acknowledged);
     struct bytes kept = bytes_of(s->data.data, MIN(s->data.size, (size_t)before));
     return (struct forged_segment){TH_ACK | TH_PUSH, s->sequence, s->acknowledged, kept};
@@ -142,7 +142,7 @@ static struct segment_fate apply_http_faults(struct streams *all, struct passage
     struct stream_condition effect = choose_effects(all, p, is_answer);
     if (effect.aborts) return end_connection(p, reset_at(s->sequence), effect.delay_ns);
     p.from->held_until_ns = p.now_ns + effect.delay_ns;
-    if (!effect.status) return (struct segment_fate){0};
+    if (!effect.status) return (struct segment_fate){};
 
     snprintf(c->answer, sizeof c->answer,
              "HTTP/1.1 %u Injected by harrow\r\nContent-Length: 0\r\nConnection: close\r\n\r\n", effect.status);
@@ -200,7 +200,7 @@ static size_t skip_interim_answers(struct connection *c, struct bytes data) {
 
 static struct segment_fate follow_http(struct streams *all, struct passage p, struct bytes data) {
     struct connection *c = p.connection;
-    struct segment_fate fate = {0};
+    struct segment_fate fate = {};
     if (p.to->reader) request_reader_note_answer(p.to->reader);
     if (c->client != p.to)
         return finds_request(all, p, data) ? apply_http_faults(all, p, false, p.segment->acknowledged) : fate;
@@ -219,7 +219,7 @@ static struct segment_fate follow_http(struct streams *all, struct passage p, st
 /* Ends the connection if the last `size` bytes of the segment reach a limit. */
 static struct segment_fate count_bytes(struct streams *all, struct passage p, size_t size) {
     const struct segment *s = p.segment;
-    struct rule *strictest = NULL;
+    struct rule *strictest = nullptr;
     EACH_RULE(r, all) {
         uint64_t limit = r->spec->stream.limit_bytes;
         if (!limit || !is_on_link(r, p.from->endpoint, p.to->endpoint)) continue;
@@ -228,7 +228,7 @@ static struct segment_fate count_bytes(struct streams *all, struct passage p, si
         if (!strictest || limit < strictest->spec->stream.limit_bytes) strictest = r;
     }
     p.from->counted_bytes = strictest ? p.from->counted_bytes + size : 0;
-    if (!strictest || p.from->counted_bytes < strictest->spec->stream.limit_bytes) return (struct segment_fate){0};
+    if (!strictest || p.from->counted_bytes < strictest->spec->stream.limit_bytes) return (struct segment_fate){};
 
     uint64_t excess = p.from->counted_bytes - strictest->spec->stream.limit_bytes;
     struct bytes kept = bytes_of(s->data.data, s->data.size - (excess < size ? excess : size));
@@ -240,7 +240,7 @@ static struct segment_fate count_bytes(struct streams *all, struct passage p, si
 static struct bytes take_new_data(struct side *from, const struct segment *s) {
     int32_t repeated = from->is_known ? (int32_t)(from->next - s->sequence) : 0;
     size_t skipped = repeated > 0 ? (size_t)repeated : 0;
-    if (skipped >= s->data.size) return (struct bytes){0};
+    if (skipped >= s->data.size) return (struct bytes){};
     from->is_known = true;
     from->next = s->sequence + (uint32_t)s->data.size;
     return bytes_of(s->data.data + skipped, s->data.size - skipped);
@@ -249,7 +249,7 @@ static struct bytes take_new_data(struct side *from, const struct segment *s) {
 static struct segment_fate decide_while_passing(struct streams *all, struct passage p) {
     const struct segment *s = p.segment;
     struct bytes data = take_new_data(p.from, s);
-    struct segment_fate fate = {0};
+    struct segment_fate fate = {};
     if (data.size) fate = count_bytes(all, p, data.size);
     if (data.size && !fate.is_dropped) fate = follow_http(all, p, data);
 
@@ -275,7 +275,7 @@ static struct segment_fate decide_with_answer(struct passage p) {
     }
 
     if (c->state == REPLACING) {
-        if (s->acknowledged != answer_end) return (struct segment_fate){0};
+        if (s->acknowledged != answer_end) return (struct segment_fate){};
         c->state = ANSWERED;
         fate.onward = reset_at(s->sequence);
     }
@@ -296,18 +296,18 @@ static struct connection *find_connection(struct streams *all, struct side from,
     uint64_t a = (uint64_t)from.endpoint << 16 | from.port, b = (uint64_t)to.endpoint << 16 | to.port;
     uint64_t key = a < b ? a << 32 | b : b << 32 | a;
     const uint64_t *found = map64_get(&all->by_key, key);
-    struct connection *c = found ? (struct connection *)(uintptr_t)*found : NULL;
+    struct connection *c = found ? (struct connection *)(uintptr_t)*found : nullptr;
     bool is_over = c && (s->flags & TH_SYN || (c->state == ENDED && now_ns > c->ended_until_ns));
     if (c && !is_over) return c;
     if (c) forget(all, c);
 
     bool is_needed = false;
     EACH_RULE(r, all) is_needed |= s->data.size && is_on_link(r, from.endpoint, to.endpoint);
-    if (!is_needed) return NULL;
+    if (!is_needed) return nullptr;
     c = xmalloc(sizeof *c);
     *c = (struct connection){.key = key, .sides = {from, to}};
     LIST_INSERT_HEAD(&all->connections, c, list);
-    *map64_put(&all->by_key, key, NULL) = (uintptr_t)c;
+    *map64_put(&all->by_key, key, nullptr) = (uintptr_t)c;
     return c;
 }
 
@@ -327,7 +327,7 @@ struct segment_fate streams_decide(struct streams *all, uint8_t from, uint8_t to
             return (struct segment_fate){.is_unreachable = true, .delay_ns = UNREACHABLE_NS};
     struct connection *c =
         find_connection(all, (struct side){from, s->from_port}, (struct side){to, s->to_port}, s, now_ns);
-    if (!c) return (struct segment_fate){0};
+    if (!c) return (struct segment_fate){};
 
     bool is_second = c->sides[1].endpoint == from;
     struct passage p = {s, c, &c->sides[is_second], &c->sides[!is_second], now_ns};
@@ -363,14 +363,14 @@ void streams_begin_fault(struct streams *all, const struct fault_spec *spec) {
 
 static const char *warning_of(const struct rule *r) {
     if (r->met_pipeline) return "an HTTP fault met pipelined requests, which passed unchanged";
-    if (r->met_match) return NULL;
+    if (r->met_match) return nullptr;
     if (r->evidence.offered) return "an HTTP fault met no request with its method and path; a path excludes the query";
     if (r->met_data) return "an HTTP fault met no plain HTTP/1 request; TLS, HTTP/2 and other protocols pass unchanged";
-    return r->met_other_port ? "an HTTP fault met traffic only on other ports than its own" : NULL;
+    return r->met_other_port ? "an HTTP fault met traffic only on other ports than its own" : nullptr;
 }
 
 struct stream_outcome streams_end_fault(struct streams *all, const struct fault_spec *spec) {
-    struct rule ended = {0};
+    struct rule ended = {};
     size_t kept = 0;
     EACH_RULE(r, all) {
         if (r->spec == spec)
@@ -379,5 +379,5 @@ struct stream_outcome streams_end_fault(struct streams *all, const struct fault_
             all->rules[kept++] = *r;
     }
     all->count = kept;
-    return (struct stream_outcome){ended.evidence, is_http_fault(&spec->stream) ? warning_of(&ended) : NULL};
+    return (struct stream_outcome){ended.evidence, is_http_fault(&spec->stream) ? warning_of(&ended) : nullptr};
 }

@@ -61,7 +61,7 @@ static void add_addresses(struct reply *r, struct lookup found) {
 static bool add_hostname(struct reply *r, const char *name) {
     uint8_t encoded[NS_MAXCDNAME];
     struct dns_name hostname = lookup_reverse(r->server->names, name);
-    int size = *hostname.text ? dn_comp(hostname.text, encoded, sizeof encoded, NULL, NULL) : -1;
+    int size = *hostname.text ? dn_comp(hostname.text, encoded, sizeof encoded, nullptr, nullptr) : -1;
     if (size > 0) add_record(r, ns_t_ptr, bytes_of(encoded, (size_t)size));
     return size > 0;
 }
@@ -69,7 +69,7 @@ static bool add_hostname(struct reply *r, const char *name) {
 static void add_service(struct reply *r, struct dns_name host, uint16_t port) {
     uint8_t data[SRV_NUMBERS_BYTES + NS_MAXCDNAME];
     memcpy(data, (uint16_t[]){0, htons(SRV_WEIGHT), htons(port)}, SRV_NUMBERS_BYTES);
-    int size = dn_comp(host.text, data + SRV_NUMBERS_BYTES, NS_MAXCDNAME, NULL, NULL);
+    int size = dn_comp(host.text, data + SRV_NUMBERS_BYTES, NS_MAXCDNAME, nullptr, nullptr);
     if (size > 0) add_record(r, ns_t_srv, bytes_of(data, SRV_NUMBERS_BYTES + (size_t)size));
 }
 
@@ -115,7 +115,7 @@ static size_t answer(union message *m, size_t size, size_t size_max, const struc
 bool dns_serve(int fd, const struct dns_server *server) {
     for (bool has_served = false;; has_served = true) {
         union message m;
-        struct sockaddr_in client = {0};
+        struct sockaddr_in client = {};
         socklen_t client_size = sizeof client;
         ssize_t got = recvfrom(fd, &m, NS_PACKETSZ, MSG_DONTWAIT, (struct sockaddr *)&client, &client_size);
         if (got < 0) return has_served;

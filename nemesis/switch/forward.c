@@ -108,15 +108,16 @@ static void forward_frame(struct net_switch *s, uint8_t from, uint8_t to, struct
     n->corrupted += fate.corrupted;
     n->damaged += fate.damaged;
     if (fate.reordered && l->base_ns == 0) fate.delay_ns[0] += prng_below(&s->prng, REORDER_NS_MAX + 1);
-    send_or_queue(s, from, to, first, arrival_ns, held_ns + fate.delay_ns[0], fate.reordered || held_ns ? NULL : lane);
-    if (fate.copies == 2) send_or_queue(s, from, to, frame, arrival_ns, held_ns + fate.delay_ns[1], NULL);
+    send_or_queue(s, from, to, first, arrival_ns, held_ns + fate.delay_ns[0],
+                  fate.reordered || held_ns ? nullptr : lane);
+    if (fate.copies == 2) send_or_queue(s, from, to, frame, arrival_ns, held_ns + fate.delay_ns[1], nullptr);
 }
 
 static void apply_stream_faults(struct net_switch *s, uint8_t from, uint8_t to, struct bytes frame,
                                 uint64_t arrival_ns) {
     uint8_t out[FRAME_BYTES_MAX];
     struct segment segment;
-    struct segment_fate fate = {0};
+    struct segment_fate fate = {};
     if (read_segment(frame, &segment)) fate = streams_decide(s->streams, from, to, &segment, arrival_ns);
 
     if (!fate.is_dropped) forward_frame(s, from, to, frame, arrival_ns, fate.delay_ns);
@@ -207,7 +208,7 @@ void forward_due_frames(struct net_switch *s) {
         struct link *l = &s->links[f->from][f->to];
         struct bytes frame = bytes_of(f->data, f->size);
         struct link_condition c = l->condition;
-        struct link_queue *lane = NULL;
+        struct link_queue *lane = nullptr;
         uint64_t rules = l->filtered ? rules_match(s, f->from, f->to, frame, &c, &lane) : l->plain;
         if (!f->is_reply_of_fault && (c.cut || (c.reset_ns && reset_if_old(s, f->from, f->to, frame, c.reset_ns)))) {
             l->counters.cut++;
@@ -232,7 +233,7 @@ void forward_set_timer(struct net_switch *s) {
     if (at_ns == s->armed_ns) return;
     s->armed_ns = at_ns;
     struct itimerspec when = {.it_value = {.tv_sec = (time_t)(at_ns / NS_PER_S), .tv_nsec = (long)(at_ns % NS_PER_S)}};
-    timerfd_settime(s->timer, TFD_TIMER_ABSTIME, &when, NULL);
+    timerfd_settime(s->timer, TFD_TIMER_ABSTIME, &when, nullptr);
 }
 
 void forward_pending_frames(struct net_switch *s) {

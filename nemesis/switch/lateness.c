@@ -14,7 +14,7 @@ static struct late_window *find_or_add_window(struct net_switch *s, uint64_t sta
     uint32_t at = s->late_count;
     while (at > 0 && s->late[at - 1].start_ns > start_ns) at--;
     if (at > 0 && s->late[at - 1].start_ns == start_ns) return &s->late[at - 1];
-    if (s->late_count == LATE_WINDOWS_MAX) return NULL;
+    if (s->late_count == LATE_WINDOWS_MAX) return nullptr;
     ARRAY_ROOM(s->late, s->late_count, s->late_capacity);
     memmove(&s->late[at + 1], &s->late[at], (s->late_count++ - at) * sizeof *s->late);
     s->late[at] = (struct late_window){.start_ns = start_ns};
@@ -62,7 +62,7 @@ void lateness_close_window(struct net_switch *s) {
         port->dropped_seen = stat.ps_drop;
     }
     uint64_t end_ns = s->window_ends_ns;
-    struct late_window *w = dropped ? find_or_add_window(s, window_start(s, end_ns - SWITCH_WINDOW_NS)) : NULL;
+    struct late_window *w = dropped ? find_or_add_window(s, window_start(s, end_ns - SWITCH_WINDOW_NS)) : nullptr;
     if (w) w->kernel_dropped += dropped;
     s->window_open = false;
 }

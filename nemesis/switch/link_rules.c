@@ -56,7 +56,7 @@ void log_event(struct net_switch *s, const char *event, json_t *more) {
     json_t *line =
         json_pack("{s:I, s:s}", "t_ns", (json_int_t)(switch_read_clock(s) - s->options.start_ns), "event", event);
     json_object_update_new(line, more);
-    char *text = s->log ? shorten_json_numbers(json_dumps(line, JSON_COMPACT)) : NULL;
+    char *text = s->log ? shorten_json_numbers(json_dumps(line, JSON_COMPACT)) : nullptr;
     if (text && (fprintf(s->log, "%s\n", text) < 0 || fflush(s->log)) && !s->write_error) s->write_error = errno;
     free(text);
     json_decref(line);
@@ -91,7 +91,7 @@ static int filter_compile(struct rule *r, const char *filter, struct error *e) {
 static void rule_clear(struct rule *r) {
     filter_free(r->compiled);
     free(r->lanes);
-    *r = (struct rule){0};
+    *r = (struct rule){};
 }
 
 static uint32_t add_rule(struct net_switch *s, struct rule added, const char *filter, struct error *e) {
@@ -139,7 +139,7 @@ uint32_t switch_rule_add_fault(struct net_switch *s, const struct fault_spec *sp
 }
 
 struct fault_evidence switch_rule_remove(struct net_switch *s, uint32_t rule) {
-    struct fault_evidence evidence = {0};
+    struct fault_evidence evidence = {};
     switch_lock(s);
     for (uint32_t slot = 0; slot < RULES_MAX && rule; slot++) {
         struct rule *r = &s->rules[slot];

@@ -92,7 +92,7 @@ static bool selects_name(const struct host_names *names, const struct fault_spec
 static struct lookup faulty_answer(const struct host_names *names, const struct fault_spec *spec, struct meaning m) {
     const struct dns_condition *c = &spec->dns;
     if (c->stale) return answer_with(names, m, names->table.previous);
-    if (c->address_of) return addresses_of(names, slots_of_pods(names->slots, c->address_of), NULL);
+    if (c->address_of) return addresses_of(names, slots_of_pods(names->slots, c->address_of), nullptr);
     if (!c->wrong)
         return (struct lookup){c->hang ? LOOKUP_UNANSWERED : c->nxdomain ? LOOKUP_NO_SUCH_NAME : LOOKUP_FAILED};
     uint32_t address = *spec->address ? inet_addr(spec->address) : own_network_address(NOBODYS_ADDRESS);
@@ -102,11 +102,11 @@ static struct lookup faulty_answer(const struct host_names *names, const struct 
 struct lookup lookup_name(const struct host_names *names, struct faults *faults, uint8_t asker, const char *name) {
     bool is_node = asker < names->table.nodes;
     struct meaning m = meaning_of(names, is_node, name);
-    if (!host_names_are_dynamic(names) || asker == NODE_NONE) return answer_with(names, m, NULL);
+    if (!host_names_are_dynamic(names) || asker == NODE_NONE) return answer_with(names, m, nullptr);
 
     /* Docker and Kubernetes write a node's own name to its /etc/hosts, so that name is always right. */
     if (is_node && !has_routes(names) && strcasecmp(name, hostname_of(names, asker, &(struct node_label){""})) == 0)
-        return addresses_of(names, 1u << asker, NULL);
+        return addresses_of(names, 1u << asker, nullptr);
 
     struct meaning listed = {m.address, without_dropped(names, faults, m.nodes)};
     struct lookup healthy = answer_with(names, listed, names->table.listed);
@@ -142,7 +142,7 @@ static uint32_t reversed_address(const char *name) {
 
 /* A node has a name below each route that leads to it. That with its host name comes first. */
 static struct dns_name name_below_route(const struct host_names *names, uint8_t node) {
-    const struct service_route *best = NULL;
+    const struct service_route *best = nullptr;
     for (const struct service_route *r = names->routes->list; r < names->routes->list + names->routes->count; r++)
         if (route_serving(names, r) >> node & 1 && (!best || route_is_subdomain_of(names, r, node))) best = r;
     return best ? route_node_name(names, best, node) : (struct dns_name){""};

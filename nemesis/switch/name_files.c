@@ -48,7 +48,7 @@ static bool add_node_lines(const struct network *n, uint32_t nodes, uint32_t end
 static char *hosts_of_pod(const struct host_names *names, uint32_t node) {
     const struct named_host *own = &names->node[node];
     const char *subdomain = names->routes->subdomain[node];
-    struct buffer hosts = {0};
+    struct buffer hosts = {};
     buffer_printf(&hosts, "127.0.0.1 localhost\n%s", address_text_of(host_names_address(names, node, 0)).text);
     if (subdomain)
         buffer_printf(&hosts, " %s.%s.%s.svc." CLUSTER_DOMAIN, own->hostname, subdomain,
@@ -60,14 +60,14 @@ static char *hosts_of_pod(const struct host_names *names, uint32_t node) {
 struct confinement *network_confine(const struct network *n, uint32_t nodes, uint32_t endpoint, struct error *e) {
     const char *client = host_names_find(n->names, bytes_str("client")) ? "harrow-client" : "client";
     const struct named_host *own =
-        n->names && endpoint < nodes && endpoint < n->names->count ? &n->names->node[endpoint] : NULL;
-    struct buffer hosts = {0};
+        n->names && endpoint < nodes && endpoint < n->names->count ? &n->names->node[endpoint] : nullptr;
+    struct buffer hosts = {};
     buffer_printf(&hosts, "%s127.0.0.1 localhost", own ? own->extra_hosts : "");
     end_hosts_line(n, "harrow", &hosts);
-    bool needs_dns = add_node_lines(n, nodes, endpoint, own != NULL, &hosts);
+    bool needs_dns = add_node_lines(n, nodes, endpoint, own != nullptr, &hosts);
     if (nodes < n->endpoints) buffer_printf(&hosts, "%s %s\n", n->address[nodes], client);
 
-    char *pod_hosts = own && has_routes(n->names) ? hosts_of_pod(n->names, endpoint) : NULL, *search = NULL;
+    char *pod_hosts = own && has_routes(n->names) ? hosts_of_pod(n->names, endpoint) : nullptr, *search = nullptr;
     if (has_routes(n->names))
         search =
             xformat("search %s.svc." CLUSTER_DOMAIN " svc." CLUSTER_DOMAIN " " CLUSTER_DOMAIN "\noptions ndots:5\n",

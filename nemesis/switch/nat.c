@@ -62,7 +62,7 @@ struct headers { /* of a packet */
 };
 
 struct nat *nat_new(const struct host_names *names, uint64_t seed) {
-    if (!has_routes(names)) return NULL;
+    if (!has_routes(names)) return nullptr;
     struct nat *n = xcalloc(1, sizeof *n);
     n->names = names;
     prng_seed(&n->random, seed, NAT_STREAM);
@@ -87,7 +87,7 @@ static bool is_later_fragment(const struct iphdr *ip) {
 }
 
 static bool read_headers(struct ip_packet p, struct headers *h) {
-    *h = (struct headers){0};
+    *h = (struct headers){};
     if (p.size < sizeof h->ip) return false;
     memcpy(&h->ip, p.data, sizeof h->ip);
     size_t header_size = h->ip.ihl * 4u;
@@ -137,12 +137,12 @@ static struct tuple reversed(struct tuple t) {
 
 static struct flow *flow_asked(const struct nat *n, struct tuple t) {
     const uint64_t *i = map64_get(&n->by_asked, key_of(t));
-    return i ? &n->flows[*i] : NULL;
+    return i ? &n->flows[*i] : nullptr;
 }
 
 static struct flow *flow_on_link(const struct nat *n, struct tuple t) {
     const uint64_t *i = map64_get(&n->by_real, key_of(t));
-    return i && key_of(n->flows[*i].real) == key_of(t) ? &n->flows[*i] : NULL;
+    return i && key_of(n->flows[*i].real) == key_of(t) ? &n->flows[*i] : nullptr;
 }
 
 static bool is_over(const struct flow *f, uint64_t now_ns) {
@@ -172,7 +172,7 @@ static struct flow *open_flow(struct nat *n, uint8_t from, const struct headers 
     struct flow f = {h->tuple, h->tuple, route_at(n->names, h->tuple.to), from, .first_sequence = h->tcp_sequence};
     if (f.route) {
         struct route_choice to = route_choose(n->names, f.route, h->ip.protocol, ntohs(f.asked.to_port), &n->random);
-        if (to.node == NODE_NONE) return NULL;
+        if (to.node == NODE_NONE) return nullptr;
         f.node = to.node;
         f.real.to = host_names_address(n->names, to.node, 0);
         f.real.to_port = htons(to.port);
@@ -186,8 +186,8 @@ static struct flow *open_flow(struct nat *n, uint8_t from, const struct headers 
         place = &n->flows[n->count++];
     }
     *place = f;
-    *map64_put(&n->by_asked, key_of(f.asked), NULL) = (uint64_t)(place - n->flows);
-    *map64_put(&n->by_real, key_of(f.real), NULL) = (uint64_t)(place - n->flows);
+    *map64_put(&n->by_asked, key_of(f.asked), nullptr) = (uint64_t)(place - n->flows);
+    *map64_put(&n->by_real, key_of(f.real), nullptr) = (uint64_t)(place - n->flows);
     return place;
 }
 
@@ -211,37 +211,37 @@ static void note_use(struct flow *f, const struct headers *h, uint64_t now_ns) {
 static struct flow *flow_of_error(const struct nat *n, const struct headers *h, struct ip_packet *quoted,
                                   struct headers *inner) {
     if (h->ip.protocol != IPPROTO_ICMP || h->payload_size <= ICMP_BYTES || h->payload[0] != ICMP_DEST_UNREACH)
-        return NULL;
+        return nullptr;
     *quoted = (struct ip_packet){h->payload + ICMP_BYTES, h->payload_size - ICMP_BYTES};
-    return read_headers(*quoted, inner) && inner->has_ports ? flow_on_link(n, inner->tuple) : NULL;
+    return read_headers(*quoted, inner) && inner->has_ports ? flow_on_link(n, inner->tuple) : nullptr;
 }
 
 /* The later fragments of a datagram follow the first. A value is the flow's index, and whether they are a reply. */
 static void note_first_fragment(struct nat *n, const struct headers *h, const struct flow *f, bool is_reply) {
     if (ntohs(h->ip.frag_off) & IP_MF)
-        *map64_put(&n->fragments, fragment_key(&h->ip), NULL) = (uint64_t)(f - n->flows) << 1 | is_reply;
+        *map64_put(&n->fragments, fragment_key(&h->ip), nullptr) = (uint64_t)(f - n->flows) << 1 | is_reply;
 }
 
 static struct flow *flow_of_fragment(const struct nat *n, const struct headers *h, bool *is_reply) {
-    const uint64_t *value = is_later_fragment(&h->ip) ? map64_get(&n->fragments, fragment_key(&h->ip)) : NULL;
+    const uint64_t *value = is_later_fragment(&h->ip) ? map64_get(&n->fragments, fragment_key(&h->ip)) : nullptr;
     *is_reply = value && *value & 1;
-    return value ? &n->flows[*value >> 1] : NULL;
+    return value ? &n->flows[*value >> 1] : nullptr;
 }
 
 /* Returns the flow of a packet that leaves an endpoint, or NULL. */
 static struct flow *track(struct nat *n, uint8_t from, const struct headers *h, uint64_t now_ns, bool *is_reply) {
     if (!h->has_ports) {
-        struct flow *f = flow_of_error(n, h, &(struct ip_packet){0}, &(struct headers){0});
+        struct flow *f = flow_of_error(n, h, &(struct ip_packet){}, &(struct headers){});
         *is_reply = true;
         return f ? f : flow_of_fragment(n, h, is_reply);
     }
 
-    struct flow *f = is_opening(h) ? NULL : flow_on_link(n, reversed(h->tuple));
+    struct flow *f = is_opening(h) ? nullptr : flow_on_link(n, reversed(h->tuple));
     *is_reply = f && !(h->ip.protocol == IPPROTO_UDP && is_over(f, now_ns));
     if (!*is_reply) f = flow_asked(n, h->tuple);
     if (!*is_reply && !(f && continues_flow(n, f, h, now_ns)))
-        f = h->ip.protocol == IPPROTO_UDP || is_opening(h) ? open_flow(n, from, h, now_ns) : NULL;
-    if (!f) return NULL;
+        f = h->ip.protocol == IPPROTO_UDP || is_opening(h) ? open_flow(n, from, h, now_ns) : nullptr;
+    if (!f) return nullptr;
     note_use(f, h, now_ns);
     note_first_fragment(n, h, f, *is_reply);
     return f;
@@ -269,7 +269,7 @@ void nat_on_arrival(struct nat *n, struct ip_packet p) {
     bool is_reply;
     if (!read_headers(p, &h)) return;
     if (h.has_ports) {
-        f = is_opening(&h) ? NULL : flow_on_link(n, reversed(h.tuple));
+        f = is_opening(&h) ? nullptr : flow_on_link(n, reversed(h.tuple));
         if (f) set_tuple(p, &h, reversed(f->asked));
     } else if ((f = flow_of_error(n, &h, &quoted, &inner))) {
         set_tuple(quoted, &inner, f->asked);

@@ -52,8 +52,8 @@ void switch_sync_captures(struct net_switch *s, int64_t offset_ns) {
 void capture_close(struct net_switch *s) {
     for (uint32_t i = 0; i < s->options.endpoints; i++) {
         if (s->ports[i].capture) pcap_dump_close(s->ports[i].capture);
-        s->ports[i].capture = NULL;
+        s->ports[i].capture = nullptr;
         free(s->ports[i].capture_buffer);
-        s->ports[i].capture_buffer = NULL;
+        s->ports[i].capture_buffer = nullptr;
     }
 }

@@ -130,9 +130,9 @@ static int add_to_epoll(struct net_switch *s, int fd, uint32_t what, struct erro
 void port_close(struct net_switch *s, uint8_t endpoint) {
     struct port *port = &s->ports[endpoint];
     if (!port->handle) return;
-    epoll_ctl(s->epoll, EPOLL_CTL_DEL, pcap_get_selectable_fd(port->handle), NULL);
+    epoll_ctl(s->epoll, EPOLL_CTL_DEL, pcap_get_selectable_fd(port->handle), nullptr);
     pcap_close(port->handle);
-    port->handle = NULL;
+    port->handle = nullptr;
 }
 
 static pcap_t *open_pcap_handle(const char *interface, struct error *e) {
@@ -140,7 +140,7 @@ static pcap_t *open_pcap_handle(const char *interface, struct error *e) {
     pcap_t *handle = pcap_create(interface, why);
     if (!handle) {
         error_set(e, "%s: %s", interface, why);
-        return NULL;
+        return nullptr;
     }
     int status = pcap_set_snaplen(handle, FRAME_BYTES_MAX);
     if (status == 0) status = pcap_set_promisc(handle, 1);
@@ -162,7 +162,7 @@ static pcap_t *open_pcap_handle(const char *interface, struct error *e) {
     }
     if (status >= 0) return handle;
     pcap_close(handle);
-    return NULL;
+    return nullptr;
 }
 
 static int port_open(struct net_switch *s, uint8_t endpoint, struct error *e) {
@@ -221,7 +221,7 @@ static void *run_switch_thread(void *argument) {
         last_frame_ns = s->last_frame_ns;
         pthread_mutex_unlock(&s->lock);
     }
-    return NULL;
+    return nullptr;
 }
 
 static void free_switch_state(struct net_switch *s) {
@@ -268,7 +268,7 @@ struct net_switch *switch_new(const struct switch_options *o, struct error *e) {
     pthread_mutexattr_setprotocol(&inherit, PTHREAD_PRIO_INHERIT);
     pthread_mutex_init(&s->lock, &inherit);
     pthread_mutexattr_destroy(&inherit);
-    pthread_cond_init(&s->owner_done, NULL);
+    pthread_cond_init(&s->owner_done, nullptr);
     s->epoll = epoll_create1(EPOLL_CLOEXEC);
     s->timer = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
     s->loadavg_fd = open("/proc/loadavg", O_RDONLY | O_CLOEXEC);
@@ -277,14 +277,14 @@ struct net_switch *switch_new(const struct switch_options *o, struct error *e) {
     s->capture_flushed_ns = s->now_ns;
     if (start_switch(s, e) == 0) return s;
     free_switch_state(s);
-    return NULL;
+    return nullptr;
 }
 
 void switch_free(struct net_switch *s) {
     if (!s) return;
     atomic_store(&s->stopping, true);
     eventfd_write(s->wake, 1);
-    pthread_join(s->thread, NULL);
+    pthread_join(s->thread, nullptr);
     free_switch_state(s);
 }
 

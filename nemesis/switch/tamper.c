@@ -67,7 +67,7 @@ bool flip_bit_fix_checksum(uint8_t *frame, size_t size, struct prng *p) {
     if (!segment_find(frame, size, &g) || !g.checksum || g.payload == g.end) return false;
     uint8_t flipped;
     size_t at = flip_random_bit(frame, g.payload, g.end, p, &flipped);
-    uint8_t before[2] = {0}, after[2] = {0}; /* the other byte of the word cancels out */
+    uint8_t before[2] = {}, after[2] = {}; /* the other byte of the word cancels out */
     before[(at - g.start) % 2] = frame[at] ^ flipped;
     after[(at - g.start) % 2] = frame[at];
     checksum_adjust(frame + g.checksum, g.udp, before, after, sizeof before);
@@ -162,7 +162,7 @@ static uint64_t connection_hash(const uint8_t *frame, const struct segment *tcp)
 void reset_note_opening(struct net_switch *s, struct bytes frame) {
     struct segment tcp;
     if (read_segment(frame, &tcp) && (tcp.flags & (TH_SYN | TH_ACK)) == TH_SYN)
-        *map64_put(&s->connections, connection_hash(frame.data, &tcp), NULL) = s->now_ns;
+        *map64_put(&s->connections, connection_hash(frame.data, &tcp), nullptr) = s->now_ns;
 }
 
 bool reset_if_old(struct net_switch *s, uint8_t from, uint8_t to, struct bytes frame, uint64_t reset_ns) {

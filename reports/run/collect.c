@@ -89,7 +89,7 @@ static struct run_view view_of(const struct report_input *in, const json_t *expl
 }
 
 static json_t *value_json(const struct history *h, struct value v) {
-    struct buffer text = {0};
+    struct buffer text = {};
     history_value_print(h, v, &text);
     return raw_text(text_finish(&text));
 }
@@ -130,10 +130,10 @@ static json_t *numbers_json(const struct history *h, struct value result) {
 /* Returns a reference to the operation's object in `ops`, which has one for each number; or NULL if there is no such
  * operation. */
 static json_t *op_json(json_t *ops, const struct history *h, uint32_t op) {
-    if (op >= h->count) return NULL;
+    if (op >= h->count) return nullptr;
     const char *key = text_printf("%u", op);
     if (json_object_get(ops, key)) return json_incref(json_object_get(ops, key));
-    struct buffer text = {0};
+    struct buffer text = {};
     op_print_briefly(h, op, &text);
     struct bytes kept = text_keep(&text);
     json_t *o = json_pack("{sI ss si ss so so sb sb sf s[]}", "id", (json_int_t)op, "client", client_of_op(h, op).text,
@@ -203,19 +203,19 @@ static json_t *check_json(json_t *ops, const struct history *h, const struct che
         json_array_append_new(offending, op_json(ops, h, c->ops[i]));
     json_t *o = json_pack("{so ss so so so sb sb so sI so*}", "name", raw_text(text_or(c->name, "unnamed")), "verdict",
                           verdict_name(c->verdict), "detail", raw_text(text_or(c->detail, "")), "explanation",
-                          raw_text(text_or(c->explanation, NULL)), "consistency", raw_text(c->consistency), "is_custom",
-                          c->is_custom, "has_period", c->has_period, "ops", offending, "ops_count",
-                          (json_int_t)c->ops_count, "picture", c->picture ? picture_json(ops, h, c->picture) : NULL);
-    const struct checker *model = c->is_custom || !c->name ? NULL : checker_find(c->name);
-    put(o, "model", raw_text(model ? model->name : NULL));
+                          raw_text(text_or(c->explanation, nullptr)), "consistency", raw_text(c->consistency),
+                          "is_custom", c->is_custom, "has_period", c->has_period, "ops", offending, "ops_count",
+                          (json_int_t)c->ops_count, "picture", c->picture ? picture_json(ops, h, c->picture) : nullptr);
+    const struct checker *model = c->is_custom || !c->name ? nullptr : checker_find(c->name);
+    put(o, "model", raw_text(model ? model->name : nullptr));
     put(o, "promise", raw_text(builtin_checks[builtin_of(c)].promise));
     put(o, "has_time",
         json_boolean(c->has_period || json_array_size(offending) || has_diagnosis(c) || check_has(c, TRAIT_ENDS_RUN)));
     put(o, "shows_output", json_boolean(check_has(c, TRAIT_SHOWS_OUTPUT)));
     put(o, "title", raw_text(title_of(c)));
     put(o, "is_stale_read", json_boolean(strcmp(c->cause, cause_rows[CAUSE_STALE_READ].id) == 0));
-    put(o, "caveats", raw_text(text_or(c->caveats, NULL)));
-    put(o, "rule", raw_text(text_or(c->rule, NULL)));
+    put(o, "caveats", raw_text(text_or(c->caveats, nullptr)));
+    put(o, "rule", raw_text(text_or(c->rule, nullptr)));
     put(o, "not_exercised", json_boolean(c->not_exercised));
     put(o, "is_statistical", json_boolean(is_statistical(&c->diagnosis)));
     put(o, "counted",
@@ -263,11 +263,11 @@ static json_t *samples_json(const struct history *h) {
         struct members m;
         json_t *value = history_sample_members(h, s, &m)
                             ? json_pack("{si si si}", "voter", m.voters, "outgoing", m.outgoing, "learner", m.learners)
-                            : json_loadb((const char *)text.data, text.size, 0, NULL);
+                            : json_loadb((const char *)text.data, text.size, 0, nullptr);
         json_array_append_new(samples,
                               json_pack("{ss sf si ss* sI so so so*}", "kind", history_sample_names[s->kind], "time",
                                         ns_to_seconds(s->time_ns), "node", node_number(s->node), "role",
-                                        s->kind == SAMPLE_ROLE ? history_role_names[s->role] : NULL, "term",
+                                        s->kind == SAMPLE_ROLE ? history_role_names[s->role] : nullptr, "term",
                                         (json_int_t)s->term, "text", interned_text(h, s->text), "logged",
                                         interned_text(h, s->kind == SAMPLE_NODE_DOWN ? why_down(h, i) : NO_STRING),
                                         "value", value));
@@ -320,22 +320,22 @@ static json_t *run_json(const struct report_input *in) {
     json_t *run = json_pack("{sf sf sI sb}", "wall_seconds", r->wall_seconds, "seconds", r->virtual_seconds, "events",
                             (json_int_t)r->events, "real_time", world_is_real_time(world_named(r->world)));
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
-        put(run, texts[i][0], raw_text(text_or(texts[i][1], NULL)));
+        put(run, texts[i][0], raw_text(text_or(texts[i][1], nullptr)));
     return run;
 }
 
 static json_t *reasons_json(const struct failures *f, enum op_status status, uint64_t total) {
-    struct buffer text = {0};
+    struct buffer text = {};
     if (total) failures_explain(f, status, total, &text);
     bool is_expected = false;
     for (size_t i = 0; i < f->count; i++)
         is_expected |= f->items[i].status == status && f->items[i].is_expected && f->items[i].count == total;
-    return json_pack("{sI so sb}", "count", (json_int_t)total, "why", raw_text(total ? text_finish(&text) : NULL),
+    return json_pack("{sI so sb}", "count", (json_int_t)total, "why", raw_text(total ? text_finish(&text) : nullptr),
                      "is_expected", is_expected);
 }
 
 static json_t *outcomes_json(const struct history *h) {
-    uint64_t counts[4] = {0}, extra = 0;
+    uint64_t counts[4] = {}, extra = 0;
     for (uint32_t i = 0; i < h->count; i++) {
         counts[h->status[i]] += !h->extra[i];
         extra += h->extra[i];
@@ -351,15 +351,15 @@ static json_t *outcomes_json(const struct history *h) {
 }
 
 static json_t *files_json(const char *folder) {
-    struct dirent **entries = NULL;
+    struct dirent **entries = nullptr;
     json_t *files = json_array();
-    int count = scandir(folder, &entries, NULL, alphasort);
+    int count = scandir(folder, &entries, nullptr, alphasort);
     for (int i = 0; i < count; i++) {
         struct stat about;
         const char *name = entries[i]->d_name;
         if (stat(text_printf("%s/%s", folder, name), &about) == 0 && (S_ISREG(about.st_mode) || S_ISDIR(about.st_mode)))
             json_array_append_new(files, json_pack("{so so*}", "name", raw_text(name), "size",
-                                                   S_ISREG(about.st_mode) ? json_integer(about.st_size) : NULL));
+                                                   S_ISREG(about.st_mode) ? json_integer(about.st_size) : nullptr));
         free(entries[i]);
     }
     free(entries);
@@ -367,7 +367,7 @@ static json_t *files_json(const char *folder) {
 }
 
 static json_t *program_texts(const char *folder) {
-    json_t *programs = json_load_file(text_printf("%s/versions.json", folder), 0, NULL), *texts = json_array();
+    json_t *programs = json_load_file(text_printf("%s/versions.json", folder), 0, nullptr), *texts = json_array();
     for (size_t i = 0; i < json_array_size(programs); i++)
         json_array_append_new(texts, json_text(program_text(json_array_get(programs, i)).text));
     json_decref(programs);
@@ -376,7 +376,7 @@ static json_t *program_texts(const char *folder) {
 
 /* What both the page and the terminal need of a run. */
 static json_t *cluster_json(const struct run_view *v) {
-    json_t *options = json_loads(text_or(v->in->run->options_json, "{}"), 0, NULL);
+    json_t *options = json_loads(text_or(v->in->run->options_json, "{}"), 0, nullptr);
     uint32_t places = v->in->nodes + (uint32_t)json_integer_at(options, "spares");
     json_t *data = common_json(v, places < FAULT_ENDPOINTS_MAX ? places : FAULT_ENDPOINTS_MAX);
     put(data, "options", options);
@@ -385,16 +385,16 @@ static json_t *cluster_json(const struct run_view *v) {
 
 json_t *outages_json(const struct report_input *in) {
     for (size_t i = 0; i < in->checks_count; i++) {
-        if (!outage_of(&in->checks[i], NULL) && !has_diagnosis(&in->checks[i])) continue;
-        struct run_view v = view_of(in, NULL);
+        if (!outage_of(&in->checks[i], nullptr) && !has_diagnosis(&in->checks[i])) continue;
+        struct run_view v = view_of(in, nullptr);
         return cluster_json(&v);
     }
-    return NULL;
+    return nullptr;
 }
 
 json_t *story_json(const struct report_input *in) {
-    struct run_view v = view_of(in, NULL);
-    if (!v.culprit || v.culprit->verdict != VERDICT_INVALID) return NULL;
+    struct run_view v = view_of(in, nullptr);
+    if (!v.culprit || v.culprit->verdict != VERDICT_INVALID) return nullptr;
     if (check_has(v.culprit, TRAIT_ENDS_RUN)) {
         json_t *end = json_pack("{sf}", "visible", in->run->virtual_seconds);
         v = view_of(in, end);
@@ -404,7 +404,7 @@ json_t *story_json(const struct report_input *in) {
     if (!has_diagnosis(v.culprit)) return data;
 
     /* The reason has these words with the bare name of the fault. */
-    struct buffer bare = {0};
+    struct buffer bare = {};
     const struct diagnosis *d = &v.culprit->diagnosis;
     (d->misses ? diagnosis_print_misses : diagnosis_print_onset)(d, (struct fault_names){v.h}, &bare);
     put(data, "bare_diagnosis", raw_text(text_finish(&bare)));
@@ -412,9 +412,9 @@ json_t *story_json(const struct report_input *in) {
 }
 
 static json_t *page_json(const struct report_input *in) {
-    json_t *explanation = json_load_file(text_printf("%s/" EXPLANATION_FILE, in->folder), 0, NULL);
+    json_t *explanation = json_load_file(text_printf("%s/" EXPLANATION_FILE, in->folder), 0, nullptr);
     struct run_view v = view_of(in, explanation);
-    struct logs logs = {0};
+    struct logs logs = {};
     /* The page of a span is in a subfolder of the run's. */
     logs_load(&logs, text_printf(in->span.end_ns ? "%s/.." : "%s", in->folder), v.h);
     json_t *data = cluster_json(&v);
@@ -423,7 +423,7 @@ static json_t *page_json(const struct report_input *in) {
     put(data, "run", run_json(in));
     put(data, "faults_recorded", json_integer(v.h->faults_count));
     put(data, "explanation", explanation);
-    put(data, "notes", json_load_file(text_printf("%s/notes.json", in->folder), 0, NULL));
+    put(data, "notes", json_load_file(text_printf("%s/notes.json", in->folder), 0, nullptr));
     put(data, "programs", program_texts(in->folder));
     put(data, "changes", history_changes(v.h));
     put(data, "outcomes", outcomes_json(v.h));
@@ -431,7 +431,7 @@ static json_t *page_json(const struct report_input *in) {
     put(data, "plots", plots_json(&v));
     if (in->rundb)
         put(data, "metrics", rundb_metrics_json(in->rundb, in->run->run, v.shown.start_ns, v.shown.end_ns, POINTS_MAX));
-    put(data, "plot_timeout_ms", in->plot_timeout_ms ? json_integer(in->plot_timeout_ms) : NULL);
+    put(data, "plot_timeout_ms", in->plot_timeout_ms ? json_integer(in->plot_timeout_ms) : nullptr);
     put(data, "is_span", json_boolean(in->span.end_ns));
     put(data, "folder", raw_text(in->folder));
     logs_free(&logs);
@@ -446,12 +446,12 @@ int report_html(const struct report_input *in, char *path, size_t path_size, str
         return error_set(e, "the path %s/report.html is too long", in->folder);
     }
     json_t *data = page_json(in);
-    const char *why = text_or(render_text("run.plots.save", data), NULL);
+    const char *why = text_or(render_text("run.plots.save", data), nullptr);
     bool has_data = json_array_size(json_object_get(json_object_get(data, "plots"), "blocks"));
     if (why && has_data) error_set(warning, "plots are missing from %s: %.300s", path, why);
     put(data, "plots_missing", raw_text(why));
     put(data, "files", files_json(in->folder));
-    int failed = render_file("run.page.of_run", data, path, NULL, e);
+    int failed = render_file("run.page.of_run", data, path, nullptr, e);
     if (failed) path[0] = 0;
     json_decref(data);
     texts_free();
@@ -461,10 +461,10 @@ int report_html(const struct report_input *in, char *path, size_t path_size, str
 int report_counterexample(const char *path, const char *name, const struct history *h, const struct check_result *r,
                           struct error *e) {
     const struct report_input in = {.history = h, .checks = r, .checks_count = 1};
-    struct run_view v = view_of(&in, NULL);
+    struct run_view v = view_of(&in, nullptr);
     json_t *data = common_json(&v, FAULT_ENDPOINTS_MAX);
     put(data, "name", raw_text(name));
-    int failed = render_file("run.page.of_history", data, path, NULL, e);
+    int failed = render_file("run.page.of_history", data, path, nullptr, e);
     json_decref(data);
     texts_free();
     return failed;

@@ -13,7 +13,7 @@ static const char *noun_of(const char *name) {
     size_t size = fault_name_size(name);
     for (size_t i = 0; i < sizeof nouns / sizeof *nouns; i++)
         if (strlen(nouns[i][0]) == size && strncmp(name, nouns[i][0], size) == 0) return nouns[i][1];
-    return NULL;
+    return nullptr;
 }
 
 /* Returns the nodes that the fault hit, or that it cut off from all others. */
@@ -36,9 +36,9 @@ static uint32_t followers_before(const struct history *h, uint64_t time_ns, uint
 }
 
 struct fault_role fault_role_of(const struct history *h, const struct fault_record *f, uint32_t nodes) {
-    int leader = fault_leader_hit(h, f, nodes, &(struct leaders_seen){0});
+    int leader = fault_leader_hit(h, f, nodes, &(struct leaders_seen){});
     uint32_t hit = victims(f, nodes);
-    struct fault_role r = {0};
+    struct fault_role r = {};
     if (leader)
         r = (struct fault_role){1u << (leader - 1), true};
     else if (hit && !(hit & ~followers_before(h, f->start_ns, nodes)))
@@ -46,7 +46,7 @@ struct fault_role fault_role_of(const struct history *h, const struct fault_reco
     EACH_PLACE(node, r.nodes)
         r.names = text_printf("%s%s%s", r.names ? r.names : "", r.names ? " " : "", node_name(node).text);
 
-    const char *noun = r.nodes && r.nodes == hit ? noun_of(history_text(h, f->name)) : NULL;
+    const char *noun = r.nodes && r.nodes == hit ? noun_of(history_text(h, f->name)) : nullptr;
     const char *whom = r.is_leader ? "the leader" : mask_count(hit) == 1 ? "a follower" : "followers";
     if (noun) r.phrase = text_printf("the %s of %s", noun, whom);
     return r;

@@ -73,7 +73,7 @@ static const char *group_text(struct group g, bool cuts, uint32_t nodes) {
 static const char *verb_of(const char *name) {
     for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++)
         if (bytes_equal(bytes_of(name, fault_name_size(name)), bytes_str(verbs[i][0]))) return verbs[i][1];
-    return NULL;
+    return nullptr;
 }
 
 const char *fault_title(const struct history *h, const struct fault_record *f, uint32_t nodes) {
@@ -100,7 +100,7 @@ const char *fault_title(const struct history *h, const struct fault_record *f, u
 
 /* The first parameter of a cut is `cut`, which its title says. */
 const char *fault_further_parameters(const struct fault_record *f) {
-    const char *second = f->cuts ? strchr(f->parameters, ' ') : NULL;
+    const char *second = f->cuts ? strchr(f->parameters, ' ') : nullptr;
     return !f->cuts ? f->parameters : second ? second + 1 : "";
 }
 

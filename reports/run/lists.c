@@ -58,7 +58,7 @@ static void ops_choose(struct chosen_ops *c, const struct run_view *v) {
 
 /* The number and the start of an operation are differences from the one before. Returns how many texts it cut. */
 static uint32_t ops_print(struct buffer *out, const struct history *h, const struct chosen_ops *c, size_t bytes_max) {
-    struct buffer text = {0};
+    struct buffer text = {};
     uint32_t previous = 0, cut = 0;
     for (uint32_t i = 0; i < c->count; previous = c->ops[i++]) {
         uint32_t op = c->ops[i];
@@ -86,7 +86,7 @@ static uint32_t ops_print(struct buffer *out, const struct history *h, const str
 }
 
 static json_t *ops_json(const struct history *h, const struct chosen_ops *c) {
-    struct buffer json = {0}, offending = {0}, extra = {0};
+    struct buffer json = {}, offending = {}, extra = {};
     size_t bytes_max = OP_BYTES_MAX;
     uint32_t cut = ops_print(&json, h, c, bytes_max);
     while (json.size > OPS_BYTES_MAX && bytes_max > OP_BYTES_LEAST) {
@@ -121,7 +121,7 @@ static json_t *tries_json(const struct history *h, const struct chosen_ops *c) {
         kept[op] = bytes <= TRIES_BYTES_MAX;
         left_out += !kept[op];
     }
-    struct buffer json = {0};
+    struct buffer json = {};
     for (uint32_t i = 0; i < h->tries_count; i++) {
         const struct try_record *r = &h->tries[i];
         if (r->op < h->count && kept[r->op])
@@ -145,7 +145,7 @@ static size_t line_print(struct buffer *out, const struct log_line *line) {
 }
 
 static json_t *lines_json(const struct run_view *v, const struct logs *logs) {
-    struct buffer json = {0};
+    struct buffer json = {};
     size_t first = 0, end = logs->count;
     while (first < end && logs->lines[first].time_ns < v->shown.start_ns) first++;
     while (v->in->span.end_ns && end > first && logs->lines[end - 1].time_ns > v->shown.end_ns) end--;

@@ -43,7 +43,7 @@ static int order_by_score(const void *left, const void *right) {
 static struct kind *rank_kinds(const struct run_view *v, const struct logs *logs, size_t *count) {
     const struct history *h = v->h;
     struct kind *kinds = xcalloc(logs->count + 1, sizeof *kinds);
-    struct map64 numbers = {0};
+    struct map64 numbers = {};
     for (size_t i = 0; i < logs->count && logs->lines[i].time_ns <= v->failure.end_ns + AFTER_NS; i++) {
         const struct log_line *line = &logs->lines[i];
         bool is_new;
@@ -64,7 +64,7 @@ static struct kind *rank_kinds(const struct run_view *v, const struct logs *logs
 /* Shortens a line in JSON to its message and fields. The node's timestamp would only mislead. */
 static json_t *line_text(const char *text) {
     static const char omitted[] = " ts time timestamp @timestamp caller logger level stacktrace ";
-    json_t *object = json_loads(text, 0, NULL), *value;
+    json_t *object = json_loads(text, 0, nullptr), *value;
     const char *key, *fields = "";
     json_object_foreach(object, key, value) {
         if (strstr(omitted, text_printf(" %s ", key))) continue;
@@ -81,12 +81,12 @@ static json_t *line_text(const char *text) {
 json_t *log_hints_json(const struct run_view *v, const struct logs *logs, const json_t *explanation) {
     const json_t *item, *contrasted = json_object_get(explanation, "lines");
     json_t *hints = json_array();
-    struct map64 shown = {0};
+    struct map64 shown = {};
     size_t i, count = 0;
     json_array_foreach(contrasted, i, item) {
         if (i + CONTRASTED_MAX < json_array_size(contrasted)) continue;
         const struct log_line line = {.program = json_text_at(item, "program"), .text = json_text_at(item, "text")};
-        map64_put(&shown, log_pattern(&line), NULL);
+        map64_put(&shown, log_pattern(&line), nullptr);
         json_array_append_new(hints,
                               json_pack("{sf sI so sb}", "time", json_number_at(item, "time"), "node",
                                         json_integer_at(item, "node"), "text", line_text(line.text), "rare", true));

@@ -41,7 +41,7 @@ static json_t *answers_json(const struct history *h, uint32_t node, struct span 
     struct {
         uint32_t count;
         const char *error;
-    } tally[OP_CUSTOM + sizeof h->custom / sizeof *h->custom][TRY_OUTCOMES + 1] = {0};
+    } tally[OP_CUSTOM + sizeof h->custom / sizeof *h->custom][TRY_OUTCOMES + 1] = {};
     for (uint32_t i = 0; i < h->tries_count; i++) {
         const struct try_record *t = &h->tries[i];
         if (t->node != node || t->op >= h->count || t->outcome == TRY_SESSION) continue;
@@ -52,7 +52,7 @@ static json_t *answers_json(const struct history *h, uint32_t node, struct span 
         /* The error of an operation is that of the try that ended it. */
         bool has_error = t->end_ns == h->complete_ns[t->op] && !history_answered(h, t->op);
         if (has_error && outcome != TRY_TIMEOUT && outcome != TRY_OUTCOMES)
-            tally[h->f[t->op]][outcome].error = text_or(history_text(h, h->error[t->op]), NULL);
+            tally[h->f[t->op]][outcome].error = text_or(history_text(h, h->error[t->op]), nullptr);
     }
 
     json_t *answers = json_array();
@@ -70,7 +70,7 @@ static json_t *answers_json(const struct history *h, uint32_t node, struct span 
 
 /* Returns the most frequent error of the operations that ended in the wait, with its count; or NULL. */
 static json_t *main_error_json(const struct history *h, struct span wait) {
-    struct map64 counts = {0};
+    struct map64 counts = {};
     uint64_t most = 0;
     uint32_t error = NO_STRING;
     for (uint32_t op = 0; op < h->count; op++) {
@@ -83,7 +83,7 @@ static json_t *main_error_json(const struct history *h, struct span wait) {
         most = MAX(most, *count);
     }
     map64_free(&counts);
-    return most ? json_pack("{so sI}", "text", raw_text(history_text(h, error)), "count", (json_int_t)most) : NULL;
+    return most ? json_pack("{so sI}", "text", raw_text(history_text(h, error)), "count", (json_int_t)most) : nullptr;
 }
 
 /* Returns for how long faults cut the link to each node. They are in the order of their starts, and may overlap. */
@@ -107,7 +107,7 @@ static json_t *cuts_json(const struct history *h, uint32_t node, uint32_t places
 /* Adds the first and the last applied index that each node reported in the wait. If these are not from the first
  * and the last sample, it also adds their times. */
 static void add_indexes(json_t *nodes, const struct history *h, struct span wait) {
-    struct span all = {UINT64_MAX}, reported[FAULT_ENDPOINTS_MAX] = {0};
+    struct span all = {UINT64_MAX}, reported[FAULT_ENDPOINTS_MAX] = {};
     for (uint32_t i = 0; i < h->samples_count; i++) {
         const struct sample *s = &h->samples[i];
         if (s->kind != SAMPLE_APPLIED || s->time_ns < wait.start_ns || s->time_ns >= wait.end_ns) continue;
@@ -135,7 +135,7 @@ json_t *outage_json(const struct history *h, const struct check_result *c, uint3
     static const char *const awaited[AWAITED_KINDS] = {
         [AWAITED_REQUEST] = "request", [AWAITED_READ] = "read", [AWAITED_WRITE] = "write", [AWAITED_CLIENT] = "client"};
     struct outage o;
-    if (!outage_of(c, &o)) return NULL;
+    if (!outage_of(c, &o)) return nullptr;
     assert(places <= FAULT_ENDPOINTS_MAX && c->awaited < AWAITED_KINDS);
 
     json_t *nodes = json_array();
@@ -145,12 +145,12 @@ json_t *outage_json(const struct history *h, const struct check_result *c, uint3
     add_indexes(nodes, h, o.wait);
 
     /* json_real gives NULL for an infinite bound. */
-    return json_pack("{so* so* sf sf sf ss ss* so* so* so* so* so so*}", "part", *c->part ? raw_text(c->part) : NULL,
-                     "probed", c->awaited == AWAITED_PROBE ? json_real(ns_to_seconds(c->from_ns)) : NULL, "start",
+    return json_pack("{so* so* sf sf sf ss ss* so* so* so* so* so so*}", "part", *c->part ? raw_text(c->part) : nullptr,
+                     "probed", c->awaited == AWAITED_PROBE ? json_real(ns_to_seconds(c->from_ns)) : nullptr, "start",
                      ns_to_seconds(o.wait.start_ns), "stop", ns_to_seconds(o.wait.end_ns), "overdue",
                      ns_to_seconds(o.overdue_ns), "passed", overdue[o.overdue], "awaited", awaited[c->awaited], "least",
                      json_real(c->measured.least), "greatest", json_real(c->measured.greatest), "limit",
                      json_real(c->measured.limit), "disturbed",
-                     c->quiet_ns ? json_real(ns_to_seconds(c->disturbed_ns)) : NULL, "nodes", nodes, "error",
+                     c->quiet_ns ? json_real(ns_to_seconds(c->disturbed_ns)) : nullptr, "nodes", nodes, "error",
                      main_error_json(h, o.wait));
 }

@@ -76,7 +76,7 @@ void series_make(struct series *s, const struct history *h, struct span when, ui
 void series_free(struct series *s) {
     free(s->bins);
     free(s->points);
-    *s = (struct series){0};
+    *s = (struct series){};
 }
 
 size_t points_thin(struct point *points, size_t count, size_t max) {
@@ -95,7 +95,7 @@ size_t points_thin(struct point *points, size_t count, size_t max) {
 }
 
 static json_t *percentile_json(const struct latencies *l, double permille) {
-    return l->count ? json_real(ns_to_seconds(latencies_percentile(l, permille).ns)) : NULL;
+    return l->count ? json_real(ns_to_seconds(latencies_percentile(l, permille).ns)) : nullptr;
 }
 
 json_t *bins_json(const struct series *s, struct due_operations *due) {
@@ -198,7 +198,7 @@ static json_t *lag_json(const struct run_view *v) {
 /* Each row has the start and end of a bin, and then its offered requests, useful ones and retries per second. There are
  * none unless the run has stored the option `load`. */
 static json_t *load_json(const struct run_view *v, const struct series *s, const struct run_requests *r) {
-    json_t *options = json_loads(text_or(v->in->run ? v->in->run->options_json : NULL, "{}"), 0, NULL);
+    json_t *options = json_loads(text_or(v->in->run ? v->in->run->options_json : nullptr, "{}"), 0, nullptr);
     uint64_t timeout_ns = (uint64_t)json_integer_at(json_object_get(options, "load"), "timeout_ns");
     json_t *rows = json_array();
     json_decref(options);
@@ -226,7 +226,7 @@ json_t *plots_json(const struct run_view *v) {
     series_make(&s, v->h, v->shown, nice_step(shown_ns, (uint32_t)fmax(BINS_LEAST, fmin(BINS_MOST, bins))));
     json_t *blocks = points_json(&s);
     free(s.points); /* before the requests are listed, which take more memory */
-    s.points = NULL;
+    s.points = nullptr;
 
     run_requests_init(&r, v->in);
     json_t *plots = json_pack("{so sf so so so sf}", "bins", bins_json(&s, &r.due), "width", ns_to_seconds(s.width_ns),

@@ -38,7 +38,7 @@ void report_operation_table(const struct report_input *in, struct buffer *out) {
     const struct history *h = in->history;
     json_t *summary = latency_summary(in), *kinds = json_array();
     for (uint16_t f = 0; f < OP_CUSTOM + h->custom_count; f++) {
-        json_int_t counts[4] = {0};
+        json_int_t counts[4] = {};
         for (uint32_t op = 0; op < h->count; op++) counts[h->status[op]] += h->f[op] == f && !h->extra[op];
         if (counts[OP_OK] + counts[OP_FAIL] + counts[OP_INFO] + counts[OP_PENDING] == 0) continue;
         json_array_append_new(kinds, json_pack("[o IIII]", json_text(history_function_name(h, f)), counts[OP_OK],
@@ -55,20 +55,20 @@ void report_explanation_text(const json_t *explanation, bool whole, struct buffe
 
 char *report_outages_text(const struct report_input *in) {
     json_t *data = outages_json(in);
-    if (!data) return NULL;
-    struct buffer text = {0};
+    if (!data) return nullptr;
+    struct buffer text = {};
     rendered_print("run.outage.as_text", data, &text);
     json_decref(data);
     return buffer_text(&text);
 }
 
 static char *copy_of_item(const json_t *texts, size_t index) {
-    const char *text = text_or(json_string_value(json_array_get(texts, index)), NULL);
-    return text ? xstrdup(text) : NULL;
+    const char *text = text_or(json_string_value(json_array_get(texts, index)), nullptr);
+    return text ? xstrdup(text) : nullptr;
 }
 
 struct failure_story report_story(const struct report_input *in) {
-    json_t *data = story_json(in), *texts = data ? render_list("run.story.texts", data) : NULL;
+    json_t *data = story_json(in), *texts = data ? render_list("run.story.texts", data) : nullptr;
     struct failure_story s = {copy_of_item(texts, 0), copy_of_item(texts, 1), copy_of_item(texts, 2)};
     json_decref(texts);
     json_decref(data);
@@ -80,7 +80,7 @@ void story_free(struct failure_story *s) {
     free(s->title);
     free(s->reason);
     free(s->sentences);
-    *s = (struct failure_story){0};
+    *s = (struct failure_story){};
 }
 
 void report_contrast_findings(json_t *explanation) {

@@ -57,11 +57,11 @@ int image_open_file(const struct container_image *image, const char *path, int f
 char *image_resolve(const struct container_image *image, const char *path) {
     char link[32], root[PATH_MAX], real[PATH_MAX];
     int fd = image_open_file(image, path, O_PATH);
-    if (fd < 0) return NULL;
+    if (fd < 0) return nullptr;
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
     bool found = realpath(link, real) && realpath(image->root, root) && strncmp(real, root, strlen(root)) == 0;
     close(fd);
-    return found ? path_normalize(real + strlen(root)) : NULL;
+    return found ? path_normalize(real + strlen(root)) : nullptr;
 }
 
 char *path_normalize(const char *path) {
@@ -81,7 +81,7 @@ static struct container_image *load_entry(const char *name, const char *entry, s
     struct container_image image = {.root = xformat("%s/root", entry), .next = loaded};
     char *path = xformat("%s/config.json", entry);
     int fd = open(path, O_RDONLY | O_CLOEXEC);
-    json_t *whole = fd < 0 || file_digest(fd, image.digest) ? NULL : json_loadfd(fd, 0, NULL);
+    json_t *whole = fd < 0 || file_digest(fd, image.digest) ? nullptr : json_loadfd(fd, 0, nullptr);
     if (fd >= 0) close(fd);
     free(path);
     image.config = json_object_get(whole, "config");
@@ -89,7 +89,7 @@ static struct container_image *load_entry(const char *name, const char *entry, s
         error_set(e, "%s is damaged; remove it", entry);
         json_decref(whole);
         free(image.root);
-        return NULL;
+        return nullptr;
     }
     image.whole = whole;
     image.name = xstrdup(name);
@@ -115,9 +115,9 @@ const struct container_image *image_get_unpacked(const char *entry, struct error
 static const struct container_image *get_image(const char *name, bool may_pull, struct error *e) {
     if (find_loaded(name)) return find_loaded(name);
     struct error why;
-    struct image_origin origin = {0};
+    struct image_origin origin = {};
     char *entry = image_find_entry(name, may_pull, &origin, &why);
-    struct container_image *image = entry ? load_entry(name, entry, &why) : NULL;
+    struct container_image *image = entry ? load_entry(name, entry, &why) : nullptr;
     if (image && origin.place) fprintf(stderr, "harrow: the image %s comes from %s\n", name, origin.place);
     if (image && origin.similar_name) {
         make_printable(origin.similar_name);
@@ -131,7 +131,7 @@ static const struct container_image *get_image(const char *name, bool may_pull, 
     if (image) return image;
     make_printable(why.text);
     error_set(e, "cannot use the image %.200s: %.750s", name, why.text);
-    return NULL;
+    return nullptr;
 }
 
 const struct container_image *image_get(const char *name, struct error *e) {
@@ -156,5 +156,5 @@ char *image_find_program(const struct container_image *image, const char *name, 
         free(program);
     }
     error_set(e, "the image %s has no executable file %s in its %s", image->name, name, path);
-    return NULL;
+    return nullptr;
 }

@@ -157,13 +157,13 @@ json_t *archive_read_indexes(int fd, struct error *e) {
         char *path = path_normalize(archive_entry_pathname(entry));
         bool is_index = strcmp(path, "/index.json") == 0 || strcmp(path, "/manifest.json") == 0;
         if (is_index && archive_entry_size(entry) <= IMAGE_JSON_BYTES_MAX)
-            json_object_set_new(found, path + 1, json_load_callback(read_piece, a, 0, NULL));
+            json_object_set_new(found, path + 1, json_load_callback(read_piece, a, 0, nullptr));
         free(path);
     }
     if (status != ARCHIVE_EOF) {
         archive_error(a, e);
         json_decref(found);
-        found = NULL;
+        found = nullptr;
     }
     archive_read_free(a);
     return found;

@@ -25,7 +25,7 @@ int file_digest(int fd, char out[IMAGE_DIGEST_BYTES]) {
     ssize_t size;
     for (off_t at = 0; (size = pread(fd, block, sizeof block, at)) > 0; at += size)
         EVP_DigestUpdate(context, block, (size_t)size);
-    EVP_DigestFinal(context, hash, NULL);
+    EVP_DigestFinal(context, hash, nullptr);
     EVP_MD_CTX_free(context);
     out = stpcpy(out, IMAGE_DIGEST_PREFIX);
     for (size_t i = 0; i < sizeof hash; i++) sprintf(out + 2 * i, "%02x", hash[i]);
@@ -48,8 +48,8 @@ static int open_checked(int layout, const char *path, const char *expected, stru
 
 static json_t *read_json(int fd) { /* closes fd, which may be -1 */
     struct stat st;
-    if (fd < 0) return NULL;
-    json_t *json = fstat(fd, &st) == 0 && st.st_size <= IMAGE_JSON_BYTES_MAX ? json_loadfd(fd, 0, NULL) : NULL;
+    if (fd < 0) return nullptr;
+    json_t *json = fstat(fd, &st) == 0 && st.st_size <= IMAGE_JSON_BYTES_MAX ? json_loadfd(fd, 0, nullptr) : nullptr;
     close(fd);
     return json;
 }
@@ -129,7 +129,7 @@ static void add_manifest(const json_t *manifest, const char *folder, json_t *fou
 }
 
 static bool is_tagged(const json_t *descriptor) {
-    return json_string_at(json_object_get(descriptor, "annotations"), NAME_ANNOTATION) != NULL;
+    return json_string_at(json_object_get(descriptor, "annotations"), NAME_ANNOTATION) != nullptr;
 }
 
 /* Adds the images below an OCI index that fit this machine and have the name, if there is one. */
@@ -147,9 +147,9 @@ static int collect_images(int layout, const json_t *index, const char *name, int
             (name ? match_of(descriptor, name) < needed : has_tags && !is_tagged(descriptor)))
             continue;
         json_t *path = blob_path(BLOBS_FOLDER, descriptor);
-        int fd = open_checked(layout, json_string_value(path), NULL, e);
+        int fd = open_checked(layout, json_string_value(path), nullptr, e);
         json_t *below = read_json(fd);
-        failed = fd < 0 || collect_images(layout, below, NULL, depth + 1, found, e);
+        failed = fd < 0 || collect_images(layout, below, nullptr, depth + 1, found, e);
         json_decref(below);
         json_decref(path);
         if (platform && (depth || !has_tags)) break; /* of the variants of one image, the first that fits counts */
@@ -161,7 +161,7 @@ static int collect_images(int layout, const json_t *index, const char *name, int
  * because Docker's list may have only the platform of the machine that saved it. */
 static json_t *read_manifest(int layout, const char *name, struct error *e) {
     json_t *indexes = read_indexes(layout), *docker = json_object_get(indexes, "manifest.json");
-    json_t *found = json_object(), *manifest = NULL;
+    json_t *found = json_object(), *manifest = nullptr;
     int failed =
         json_object_size(indexes)
             ? collect_images(layout, json_object_get(indexes, "index.json"), name, 0, found, e)
@@ -223,10 +223,10 @@ static int make_folder(const char *path, struct error *e) {
 
 static int unpack_layout(int layout, const char *name, const char *entry, uint64_t limit, struct error *e) {
     json_t *manifest = read_manifest(layout, name, e);
-    int fd = manifest ? open_checked(layout, json_text_at(manifest, "Config"), NULL, e) : -1;
+    int fd = manifest ? open_checked(layout, json_text_at(manifest, "Config"), nullptr, e) : -1;
     char *from = xformat("/proc/self/fd/%d", fd), *to = xformat("%s/config.json", entry);
     char *root_path = xformat("%s/root", entry);
-    struct buffer text = {0};
+    struct buffer text = {};
     int failed = fd < 0;
     if (!failed && (file_read(from, IMAGE_JSON_BYTES_MAX, &text) || file_write(to, bytes_of(text.data, text.size))))
         failed = error_set(e, "cannot write %s: %s", to, strerror(errno));

@@ -87,7 +87,7 @@ bool image_is_path(const char *folder, const char *name) {
 
 /* The caller frees the result. image_find_entry has made sure that there is a cache. */
 static char *path_in_cache(const char *part, uint64_t key) {
-    char *folder = cache_path(part, NULL), *path = xformat("%s/%016lx", folder, key);
+    char *folder = cache_path(part, nullptr), *path = xformat("%s/%016lx", folder, key);
     free(folder);
     return path;
 }
@@ -117,7 +117,7 @@ static void write_hint_text(uint64_t about, enum hint_kind kind, const char *tex
 
 static uint64_t read_hint(uint64_t about) {
     char *text = read_hint_text(about, HINT_ENTRY);
-    uint64_t key = strtoul(text, NULL, 16);
+    uint64_t key = strtoul(text, nullptr, 16);
     free(text);
     return key;
 }
@@ -137,7 +137,7 @@ static int run_tool(const char *const *argv, const char *folder, int answer, str
     posix_spawn_file_actions_adddup2(&actions, answer < 0 ? STDERR_FILENO : answer, STDOUT_FILENO);
     if (answer >= 0) posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
     pid_t pid;
-    int status = -1, error = posix_spawnp(&pid, argv[0], &actions, NULL, (char *const *)(uintptr_t)argv, environ);
+    int status = -1, error = posix_spawnp(&pid, argv[0], &actions, nullptr, (char *const *)(uintptr_t)argv, environ);
     posix_spawn_file_actions_destroy(&actions);
     if (error) return error_set(e, "cannot run %s: %s; apt-get install %s", argv[0], strerror(error), argv[0]);
 
@@ -153,10 +153,11 @@ static int run_tool(const char *const *argv, const char *folder, int answer, str
 
 static int fill_draft(const struct source *s, const char *draft, struct error *e) {
     if (s->kind == FROM_FILE) return image_unpack(s->place, s->name, draft, e);
-    const char *const pull[] = {"skopeo", "copy", "--quiet", "--", s->place, "oci:pulled:image", NULL};
-    const char *const save[] = {s->place, "save", "-o", "pulled", s->id, NULL};
+    const char *const pull[] = {"skopeo", "copy", "--quiet", "--", s->place, "oci:pulled:image", nullptr};
+    const char *const save[] = {s->place, "save", "-o", "pulled", s->id, nullptr};
     char *pulled = xformat("%s/pulled", draft);
-    int failed = run_tool(s->kind == FROM_ENGINE ? save : pull, draft, -1, e) || image_unpack(pulled, NULL, draft, e);
+    int failed =
+        run_tool(s->kind == FROM_ENGINE ? save : pull, draft, -1, e) || image_unpack(pulled, nullptr, draft, e);
     folder_remove(pulled);
     free(pulled);
     return failed ? -1 : 0;
@@ -179,7 +180,7 @@ static int make_entry(const struct source *s, const char *cache, const char *ent
 }
 
 static enum lookup provide_entry(const struct source *s, uint64_t key, struct error *e) {
-    char *cache = cache_path(IMAGES_FOLDER, NULL), *entry = path_in_cache(IMAGES_FOLDER, key);
+    char *cache = cache_path(IMAGES_FOLDER, nullptr), *entry = path_in_cache(IMAGES_FOLDER, key);
     int lock = -1, failed = 0;
     if (!is_folder(entry) && (folder_make_parents(entry) || (lock = open(cache, O_RDONLY | O_CLOEXEC)) < 0))
         failed = error_set(e, "cannot use %s: %s; XDG_CACHE_HOME can name another directory", cache, strerror(errno));
@@ -225,9 +226,9 @@ static enum lookup find_in_file(const char *path, const char *name, uint64_t *ke
 }
 
 static json_t *names_in_file(const char *path, struct error *e) {
-    uint64_t version = archive_version(path, NULL);
+    uint64_t version = archive_version(path, nullptr);
     char *text = read_hint_text(version, HINT_NAMES);
-    json_t *names = json_loads(text, 0, NULL);
+    json_t *names = json_loads(text, 0, nullptr);
     free(text);
     if (names || image_read_names(path, &names, e) || !version) return names;
 
@@ -267,9 +268,9 @@ static int search_file(const char *path, struct archive_search *s, struct error 
 static int search_path(const char *path, struct archive_search *s, struct error *e) {
     if (s->match == NAME_SAME) return 0;
     if (!is_folder(path) || is_layout(path)) return search_file(path, s, e);
-    struct dirent **files = NULL;
+    struct dirent **files = nullptr;
     int failed = 0;
-    for (int count = scandir(path, &files, NULL, alphasort), i = 0; i < count; free(files[i++])) {
+    for (int count = scandir(path, &files, nullptr, alphasort), i = 0; i < count; free(files[i++])) {
         char *file = xformat("%s/%s", path, files[i]->d_name);
         if (!failed && fnmatch(ARCHIVE_PATTERN, files[i]->d_name, FNM_EXTMATCH | FNM_CASEFOLD) == 0)
             failed = search_path(file, s, e);
@@ -288,7 +289,7 @@ static enum lookup take_best_match(const struct archive_search *s, uint64_t *key
                          s->listed, s->rival);
     if (find_in_file(s->path, s->name, key, &why))
         return error_set(e, "%s in " ARCHIVES_VARIABLE ": %.700s", s->path, why.text);
-    *origin = (struct image_origin){xstrdup(s->path), s->match == NAME_SIMILAR ? xstrdup(s->listed) : NULL};
+    *origin = (struct image_origin){xstrdup(s->path), s->match == NAME_SIMILAR ? xstrdup(s->listed) : nullptr};
     return FOUND;
 }
 
@@ -310,11 +311,11 @@ static enum lookup find_in_archives(const char *name, uint64_t *key, struct imag
 /* Each command asks for the image's id, so that it notices a new build. */
 static enum lookup find_in_engine(const char *engine, const char *name, uint64_t *key, struct image_origin *origin,
                                   struct error *e) {
-    const char *const inspect[] = {engine, "image", "inspect", "--format", "{{.Id}}", name, NULL};
+    const char *const inspect[] = {engine, "image", "inspect", "--format", "{{.Id}}", name, nullptr};
     char id[IMAGE_DIGEST_BYTES] = "";
     int answer = memfd_create("id", MFD_CLOEXEC);
     if (answer < 0) return error_set(e, "cannot ask %s: %s", engine, strerror(errno));
-    bool answers = run_tool(inspect, ".", answer, NULL) == 0 && pread(answer, id, sizeof id - 1, 0) > 0;
+    bool answers = run_tool(inspect, ".", answer, nullptr) == 0 && pread(answer, id, sizeof id - 1, 0) > 0;
     close(answer);
     id[strcspn(id, "\n")] = 0;
     if (!answers || fnmatch("?(" IMAGE_DIGEST_PREFIX ")+([0-9a-f])", id, FNM_EXTMATCH) != 0) return ABSENT;
@@ -338,7 +339,7 @@ static enum lookup find_by_name(const char *name, bool may_pull, uint64_t *key, 
     if (result == ABSENT && has_entry(*key = read_hint(hint))) {
         origin->place = xstrdup("harrow's cache, as it was last used");
         char *similar = read_hint_text(hint, HINT_SIMILAR_NAME);
-        origin->similar_name = *similar ? xstrdup(similar) : NULL;
+        origin->similar_name = *similar ? xstrdup(similar) : nullptr;
         free(similar);
         result = FOUND;
     }
@@ -366,10 +367,10 @@ static enum lookup find_by_name(const char *name, bool may_pull, uint64_t *key, 
 char *image_find_entry(const char *name, bool may_pull, struct image_origin *origin, struct error *e) {
     uint64_t key = 0;
     char *cache = cache_path(IMAGES_FOLDER, e);
-    if (!cache) return NULL;
+    if (!cache) return nullptr;
     free(cache);
     enum lookup result = is_in_registry(name)       ? find_in_registry(name, &key, e)
-                         : image_is_path(".", name) ? find_in_file(name, NULL, &key, e)
+                         : image_is_path(".", name) ? find_in_file(name, nullptr, &key, e)
                                                     : find_by_name(name, may_pull, &key, origin, e);
-    return result == FOUND ? path_in_cache(IMAGES_FOLDER, key) : NULL;
+    return result == FOUND ? path_in_cache(IMAGES_FOLDER, key) : nullptr;
 }

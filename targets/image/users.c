@@ -25,20 +25,20 @@
 
 /* Accepts a number. An image without /etc/passwd has root, too. */
 static bool parse_id(const char *text, uint32_t *id) {
-    *id = (uint32_t)strtoul(text, NULL, 10);
+    *id = (uint32_t)strtoul(text, nullptr, 10);
     return strcmp(text, "root") == 0 ||
            (!text[strspn(text, "0123456789")] && strlen(text) <= ID_DIGITS_MAX && atol(text) <= INT32_MAX);
 }
 
 static FILE *open_table(const struct container_image *image, const char *path) {
     int fd = image ? image_open_file(image, path, O_RDONLY) : open(path, O_RDONLY | O_CLOEXEC);
-    return fd < 0 ? NULL : fdopen(fd, "r");
+    return fd < 0 ? nullptr : fdopen(fd, "r");
 }
 
 static bool find_account(const struct container_image *image, const char *name, struct image_user *out) {
     bool is_number = parse_id(name, &out->uid);
     FILE *table = open_table(image, "/etc/passwd");
-    const struct passwd *row = NULL;
+    const struct passwd *row = nullptr;
     while (table && (row = fgetpwent(table)))
         if (is_number ? row->pw_uid == out->uid : strcmp(row->pw_name, name) == 0) break;
     if (table) fclose(table);
@@ -52,11 +52,11 @@ static bool find_account(const struct container_image *image, const char *name, 
 static bool find_group(const struct container_image *image, const char *name, uint32_t *gid) {
     if (parse_id(name, gid)) return true;
     FILE *table = open_table(image, "/etc/group");
-    const struct group *row = NULL;
+    const struct group *row = nullptr;
     while (table && (row = fgetgrent(table)) && strcmp(row->gr_name, name) != 0) continue;
     if (table) fclose(table);
     if (row) *gid = row->gr_gid;
-    return row != NULL;
+    return row != nullptr;
 }
 
 static bool is_member(const struct group *row, const char *name) {
@@ -75,7 +75,7 @@ int image_find_groups(const struct container_image *image, const struct image_us
                              image ? image->name : "this machine", *more);
     }
 
-    FILE *table = image && *user->name ? open_table(image, "/etc/group") : NULL;
+    FILE *table = image && *user->name ? open_table(image, "/etc/group") : nullptr;
     for (const struct group *row; table && count < room && (row = fgetgrent(table));)
         if (is_member(row, user->name)) out[count++] = row->gr_gid;
     if (table) fclose(table);

@@ -74,7 +74,7 @@ bool kv_value_at(const struct kv_changes *c, struct bytes key, uint64_t revision
     for (uint32_t i = later; i < c->count; i++) {
         struct kv_row row = row_at(c, i);
         if (!bytes_equal(row.key, key)) continue;
-        *out = (struct kv_value){0};
+        *out = (struct kv_value){};
         return row.version == 1; /* it was not there before */
     }
     return true;
@@ -93,5 +93,5 @@ void kv_changes_clear(struct kv_changes *c) {
 void kv_changes_free(struct kv_changes *c) {
     free(c->items);
     buffer_free(&c->rows);
-    *c = (struct kv_changes){0};
+    *c = (struct kv_changes){};
 }

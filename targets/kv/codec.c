@@ -3,7 +3,7 @@
 #include "targets/kv/internal.h"
 
 CODEC code_op(struct codec *c, struct kv_op *op) {
-    if (c->reads) *op = (struct kv_op){0};
+    if (c->reads) *op = (struct kv_op){};
     uint8_t code = kv_code_of(op->f);
     uint16_t key_size = (uint16_t)op->key.size;
     if (op->key.size > UINT16_MAX) c->out.failed = true;
@@ -40,7 +40,7 @@ CODEC code_command(struct codec *c, struct kv_command *command) {
 
 struct kv_command_head kv_command_head(struct bytes command) {
     struct codec c = codec_reader(command);
-    struct kv_command_head head = {0};
+    struct kv_command_head head = {};
     code_u64s(&c, &head.session, &head.sequence);
     return head;
 }
@@ -80,7 +80,7 @@ bool kv_command_acts_each_time(struct bytes command) {
 
 bool kv_row_next(struct bytes *rows, struct kv_row *row) {
     struct codec c = codec_reader(*rows);
-    *row = (struct kv_row){0};
+    *row = (struct kv_row){};
     if (rows->size == 0) return false;
     kv_code_row(&c, row);
     if (c.in.failed) return false;

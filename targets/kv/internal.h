@@ -244,13 +244,13 @@ static inline uint8_t kv_function_of_code(uint8_t code) { /* KV_FUNCTIONS: there
 /* Bytes without their size. */
 CODEC kv_code_raw(struct codec *c, struct bytes *b, size_t size) {
     const uint8_t *from = c->reads ? reader_take(&c->in, size) : b->data;
-    void *to = c->reads ? NULL : writer_claim(&c->out, size);
+    void *to = c->reads ? nullptr : writer_claim(&c->out, size);
     if (c->reads) *b = bytes_of(from, size);
     if (to && size) memcpy(to, from, size);
 }
 /* Decoding fails on an invalid value. */
 CODEC kv_code_value(struct codec *c, struct kv_value *v) {
-    if (c->reads) *v = (struct kv_value){0};
+    if (c->reads) *v = (struct kv_value){};
     code_u8(c, &v->kind);
     if (v->kind == KV_COUNTER) code_u64(c, (uint64_t *)&v->counter);
     if (v->kind == KV_BYTES || v->kind == KV_LIST || v->kind == KV_ROWS) code_bytes(c, &v->bytes);

@@ -177,7 +177,7 @@ static void answer_revisions(struct kv *kv) {
 }
 
 static void push_absent(struct kv *kv, uint8_t count) {
-    for (uint8_t i = 0; i < count; i++) push_value(&kv->result, &(struct kv_value){0});
+    for (uint8_t i = 0; i < count; i++) push_value(&kv->result, &(struct kv_value){});
 }
 
 static void answer_failure(struct kv *kv, enum kv_status status, uint8_t failed_at, const struct kv_value *current) {
@@ -368,13 +368,13 @@ size_t kv_refusal(const struct kv *kv, const struct kv_command *c, uint8_t *out,
 
 bool kv_has_passed(const struct kv *kv, struct bytes command) {
     struct kv_command_head c = kv_command_head(command);
-    const struct kv_session *session = c.session ? kv_session_find(&kv->sessions, c.session) : NULL;
+    const struct kv_session *session = c.session ? kv_session_find(&kv->sessions, c.session) : nullptr;
     return session && c.sequence <= session->sequence;
 }
 
 bool kv_exceeds_quota(struct kv *kv, const struct kv_command *c, uint64_t quota_bytes) {
     if (kv->table.rows_bytes + kv->sessions.results_bytes < quota_bytes) return false;
-    const struct kv_session *session = c->session ? kv_session_find(&kv->sessions, c->session) : NULL;
+    const struct kv_session *session = c->session ? kv_session_find(&kv->sessions, c->session) : nullptr;
     if (session && session->sequence == c->sequence) return false; /* a retry only fetches its result */
     for (uint8_t i = 0; i < c->ops_count; i++) {
         uint8_t f = c->ops[i].f;
@@ -422,7 +422,7 @@ uint32_t kv_footprint(struct bytes command, struct footprint out[FOOTPRINT_MAX])
 struct kv *kv_new(const struct kv_rules *rules) {
     struct kv *kv = xcalloc(1, sizeof *kv);
     if (rules) kv->planted = *rules;
-    kv_set_limits(kv, &(struct store_limits){0});
+    kv_set_limits(kv, &(struct store_limits){});
     return kv;
 }
 

@@ -13,7 +13,7 @@ static uint64_t hash_of(const struct kv_lease *lease) {
 struct kv_lease *kv_lease_find(const struct kv_leases *l, uint64_t name_hash) {
     for (uint32_t i = 0; i < l->count; i++)
         if (l->items[i].name_hash == name_hash) return &l->items[i];
-    return NULL;
+    return nullptr;
 }
 
 bool kv_lease_add(struct kv_leases *l, struct bytes name, uint64_t ttl_ms, uint64_t stamp) {
@@ -59,7 +59,7 @@ void kv_leases_clear(struct kv_leases *l) {
 void kv_leases_free(struct kv_leases *l) {
     for (uint32_t i = 0; l->items && i < KV_LEASES_MAX; i++) buffer_free(&l->items[i].name);
     free(l->items);
-    *l = (struct kv_leases){0};
+    *l = (struct kv_leases){};
 }
 
 const struct kv_lease *kv_leases(const struct kv *kv, uint32_t *count) {
@@ -85,7 +85,7 @@ void lease_clock_follow(struct lease_clock *l, const struct kv *kv, uint64_t now
     bool takes_over = l->stamp == 0;
     l->stamp = kv_leases_stamp(kv);
     if (!l->leads) return;
-    l->items = NULL;
+    l->items = nullptr;
     l->count = l->capacity = 0;
     for (uint32_t i = 0; i < count; i++) {
         uint64_t ttl_ns = leases[i].ttl_ms < UINT32_MAX ? leases[i].ttl_ms * NS_PER_MS : UINT32_MAX * NS_PER_MS;
@@ -109,7 +109,7 @@ uint64_t lease_clock_due(const struct lease_clock *l) {
 static const struct kv_lease *lease_of(const struct kv *kv, uint64_t stamp) {
     for (uint32_t i = 0; i < kv->leases.count; i++)
         if (kv->leases.items[i].stamp == stamp) return &kv->leases.items[i];
-    return NULL;
+    return nullptr;
 }
 
 bool kv_expiry_is_outdated(const struct kv *kv, struct bytes command) {
@@ -136,5 +136,5 @@ size_t lease_clock_expire(struct lease_clock *l, const struct kv *kv, uint64_t n
 
 void lease_clock_free(struct lease_clock *l) {
     free(l->items);
-    *l = (struct lease_clock){0};
+    *l = (struct lease_clock){};
 }

@@ -90,5 +90,5 @@ const struct mutant kv_mutants[] = {
     {"store/no-admission", "S41", "overload",
      "takes requests while its log has room, and replicates every retry, so it stays collapsed after an overload",
      "Bronson et al., HotOS 2021; harrow 0.4.0", RULES(admit_all)},
-    {.id = NULL},
+    {.id = nullptr},
 };

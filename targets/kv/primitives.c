@@ -52,7 +52,7 @@ static struct kv_value number(uint64_t n) {
 }
 
 static struct kv_value compared(const struct kv *kv, const struct kv_entry *t, enum kv_compared what) {
-    static const struct kv_row absent = {0};
+    static const struct kv_row absent = {};
     const struct kv_row *c = kv->planted.compare_lags && t->row.created == kv->revision ? &absent : &t->row;
     switch (what) {
     case KV_OF_VALUE: return c->value;
@@ -61,7 +61,7 @@ static struct kv_value compared(const struct kv *kv, const struct kv_entry *t, e
     case KV_OF_CHANGED: return number(c->changed);
     case KV_OF_LEASE: return number(c->lease);
     }
-    return (struct kv_value){0};
+    return (struct kv_value){};
 }
 
 static enum kv_status compare(const struct kv *kv, const struct kv_entry *t, const struct kv_op *op,
@@ -77,7 +77,7 @@ static enum kv_status compare(const struct kv *kv, const struct kv_entry *t, con
     case KV_GREATER: holds = numbers && found.counter > op->expected.counter; break;
     }
     if (kv->planted.less_or_equal && (how & 3) == KV_LESS) holds |= kv_value_equal(&found, &op->expected);
-    *answer = holds ? (struct kv_value){0} : found;
+    *answer = holds ? (struct kv_value){} : found;
     return holds ? KV_OK : KV_CAS_MISMATCH;
 }
 

@@ -35,7 +35,7 @@ static uint32_t slot_of(const struct kv_sessions *s, const struct kv_session *se
 struct kv_session *kv_session_find(const struct kv_sessions *s, uint64_t id) {
     uint32_t slot = s->buckets[id % KV_SESSIONS_MAX];
     while (slot && s->slots[slot - 1].id != id) slot = s->slots[slot - 1].bucket_next;
-    return slot ? &s->slots[slot - 1] : NULL;
+    return slot ? &s->slots[slot - 1] : nullptr;
 }
 
 struct kv_session *kv_session_at_position(const struct kv_sessions *s, uint64_t id) {
@@ -43,7 +43,7 @@ struct kv_session *kv_session_at_position(const struct kv_sessions *s, uint64_t 
     uint32_t slot = s->buckets[id % KV_SESSIONS_MAX];
     while (slot && kv_session_position(s->slots[slot - 1].id) != kv_session_position(id))
         slot = s->slots[slot - 1].bucket_next;
-    return slot ? &s->slots[slot - 1] : NULL;
+    return slot ? &s->slots[slot - 1] : nullptr;
 }
 
 static void unlink_use(struct kv_sessions *s, struct kv_session *session) {
@@ -124,7 +124,7 @@ struct kv_session *kv_session_open(struct kv_sessions *s, uint64_t id, uint32_t 
 
     if (!s->free_first) {
         ARRAY_ROOM(s->slots, s->slots_count, s->slots_capacity);
-        s->slots[s->slots_count] = (struct kv_session){0};
+        s->slots[s->slots_count] = (struct kv_session){};
     }
     struct kv_session *session = &s->slots[s->free_first ? s->free_first - 1u : s->slots_count++];
     if (s->free_first) s->free_first = session->bucket_next;
@@ -183,5 +183,5 @@ void kv_sessions_clear(struct kv_sessions *s) {
 void kv_sessions_free(struct kv_sessions *s) {
     for (uint32_t i = 0; i < s->slots_count; i++) buffer_free(&s->slots[i].result);
     free(s->slots);
-    *s = (struct kv_sessions){0};
+    *s = (struct kv_sessions){};
 }

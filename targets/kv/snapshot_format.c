@@ -96,7 +96,7 @@ void kv_put_snapshot_tail(const struct kv *kv, struct buffer *out) {
 
 void kv_snapshot(const struct kv *kv, struct buffer *out) {
     kv_put_snapshot_head(kv, out);
-    tree_walk(&kv->table.entries, (struct bytes){0}, kv_put_snapshot_row, &(struct kv_row_writer){out, kv->detailed});
+    tree_walk(&kv->table.entries, (struct bytes){}, kv_put_snapshot_row, &(struct kv_row_writer){out, kv->detailed});
     kv_put_snapshot_tail(kv, out);
 }
 
@@ -111,7 +111,7 @@ static const char *check_row(const struct kv *kv, const struct kv_row *row) {
     bool lacks_lease = row->lease && !kv_lease_find(&kv->leases, row->lease);
     if (row->created == 0 || row->created > row->changed || row->version == 0 || lacks_lease)
         return "a key's version or lease is invalid";
-    return NULL;
+    return nullptr;
 }
 
 static void store_row(struct kv *kv, const struct kv_row *row, enum kv_rows_use use) {
@@ -128,13 +128,13 @@ static void store_row(struct kv *kv, const struct kv_row *row, enum kv_rows_use 
 
 static const char *take_rows(struct kv *kv, struct codec *c, enum kv_rows_use use) {
     uint32_t count = read_u32(&c->in);
-    struct bytes previous_key = {0};
+    struct bytes previous_key = {};
     for (uint32_t i = 0; i < count; i++) {
-        struct kv_row row = {0};
+        struct kv_row row = {};
         code_snapshot_row(c, &row, kv->detailed);
         if (c->in.failed) return "a key or value is truncated or has an unknown type";
         bool deletes = use == KV_ROWS_OF_PART && row.value.kind == KV_ABSENT && !row.lease;
-        const char *wrong = deletes ? NULL : check_row(kv, &row);
+        const char *wrong = deletes ? nullptr : check_row(kv, &row);
         if (wrong) return wrong;
         if (use != KV_ROWS_OF_PART && i > 0 && kv_key_order(previous_key, row.key) >= 0)
             return "the keys are not sorted";
@@ -142,7 +142,7 @@ static const char *take_rows(struct kv *kv, struct codec *c, enum kv_rows_use us
         previous_key = row.key;
         if (use != KV_ROWS_TO_CHECK) store_row(kv, &row, use);
     }
-    return NULL;
+    return nullptr;
 }
 
 static const char *take_leases(struct kv_leases *l, struct reader *r) {
@@ -156,7 +156,7 @@ static const char *take_leases(struct kv_leases *l, struct reader *r) {
     }
     if (r->failed || stamp_last < l->stamp_last) return "the leases are cut short";
     l->stamp_last = stamp_last;
-    return NULL;
+    return nullptr;
 }
 
 static const char *take_changes(struct kv *kv, struct reader *r) {
@@ -165,7 +165,7 @@ static const char *take_changes(struct kv *kv, struct reader *r) {
     struct codec c = codec_reader(rows);
     if (r->failed || compacted > kv->revision) return "the changes are cut short";
     while (c.in.offset < c.in.size) {
-        struct kv_row row = {0};
+        struct kv_row row = {};
         kv_code_row(&c, &row);
         if (c.in.failed || row.changed <= compacted || row.changed < last || row.changed > kv->revision)
             return "a change makes no sense";
@@ -175,7 +175,7 @@ static const char *take_changes(struct kv *kv, struct reader *r) {
     if (kv->changes.rows.size != rows.size) return "there are too many changes";
     kv->changes.compacted = compacted;
     kv->changes.hash = hash;
-    return NULL;
+    return nullptr;
 }
 
 static bool is_unused_number(const struct kv_sessions *s, uint64_t id) {
@@ -200,7 +200,7 @@ static const char *take_session(struct kv_sessions *s, struct reader *r, uint64_
     struct kv_session *session = kv_session_open(s, id, KV_SESSIONS_RAISED_MAX);
     s->clock = session->used_at = used_at;
     kv_session_store(s, session, sequence, result);
-    return NULL;
+    return nullptr;
 }
 
 static const char *take_sessions(struct kv *kv, struct reader *r) {
@@ -214,7 +214,7 @@ static const char *take_sessions(struct kv *kv, struct reader *r) {
         if (wrong) return wrong;
     }
     s->clock = clock;
-    return NULL;
+    return nullptr;
 }
 
 static const char *take_snapshot(struct kv *kv, struct codec *c, enum kv_rows_use use) {
@@ -223,12 +223,12 @@ static const char *take_snapshot(struct kv *kv, struct codec *c, enum kv_rows_us
     if (magic != SNAPSHOT_MAGIC && magic != SNAPSHOT_DETAILED_MAGIC) return "not a snapshot of this store";
     kv->revision = read_u64(r);
     kv->detailed = magic == SNAPSHOT_DETAILED_MAGIC;
-    const char *wrong = kv->detailed ? take_leases(&kv->leases, r) : NULL;
+    const char *wrong = kv->detailed ? take_leases(&kv->leases, r) : nullptr;
     if (!wrong && kv->detailed) wrong = take_changes(kv, r);
     if (!wrong) wrong = take_rows(kv, c, use);
     if (!wrong) wrong = take_sessions(kv, r);
     if (wrong) return wrong;
-    return r->offset == r->size ? NULL : "bytes behind the end";
+    return r->offset == r->size ? nullptr : "bytes behind the end";
 }
 
 int kv_read_snapshot(struct kv *kv, struct codec *c, enum kv_rows_use use, struct error *e) {
@@ -247,7 +247,7 @@ bool kv_can_restore(const struct kv *kv, struct bytes snapshot) {
     kv_set_partial_order(trial, kv->partial_order);
     kv_set_limits(trial, &kv->limits);
     struct codec c = codec_reader(snapshot);
-    int failed = kv_read_snapshot(trial, &c, KV_ROWS_TO_CHECK, NULL);
+    int failed = kv_read_snapshot(trial, &c, KV_ROWS_TO_CHECK, nullptr);
     kv_free(trial);
     return !failed;
 }
@@ -256,7 +256,7 @@ bool kv_can_restore(const struct kv *kv, struct bytes snapshot) {
 uint64_t kv_snapshot_hash(struct kv *trial, struct bytes snapshot, uint64_t *changes_hash) {
     struct codec c = codec_reader(snapshot);
     assert(trial->table.count == 0);
-    uint64_t hash = kv_read_snapshot(trial, &c, KV_ROWS_TO_HASH, NULL) ? 0 : kv_hash(trial);
+    uint64_t hash = kv_read_snapshot(trial, &c, KV_ROWS_TO_HASH, nullptr) ? 0 : kv_hash(trial);
     if (changes_hash) *changes_hash = kv_changes_hash(trial);
     kv_clear(trial);
     return hash;
@@ -270,11 +270,11 @@ static bool keep_old_key(void *ctx, struct bytes key, struct bytes stored) {
 }
 
 int kv_restore(struct kv *kv, struct bytes snapshot, struct error *e) {
-    struct tree kept = kv->planted.keep_keys_at_restore ? tree_copy(&kv->table.entries) : (struct tree){0};
+    struct tree kept = kv->planted.keep_keys_at_restore ? tree_copy(&kv->table.entries) : (struct tree){};
     kv_clear(kv);
     struct codec c = codec_reader(snapshot);
     int failed = kv_read_snapshot(kv, &c, KV_ROWS_OF_WHOLE, e);
-    if (!failed) tree_walk(&kept, (struct bytes){0}, keep_old_key, &kv->table);
+    if (!failed) tree_walk(&kept, (struct bytes){}, keep_old_key, &kv->table);
     tree_clear(&kept);
     kv_parts_begin(kv);
     return failed;

@@ -68,7 +68,7 @@ void kv_parts_begin(struct kv *kv) {
     kv->parts.first = kv->parts.count = 0;
     tree_clear(&kv->table.unsaved);
     kv->table.tracks_unsaved = false;
-    if (is_large(kv)) add_part(kv, &(struct kv_position){0});
+    if (is_large(kv)) add_part(kv, &(struct kv_position){});
 }
 
 struct slice {
@@ -88,7 +88,7 @@ static bool add_to_slice(void *ctx, struct bytes key, struct bytes stored) {
 static uint32_t put_rows(const struct kv *kv, struct buffer *out, size_t head_and_tail_bytes, struct kv_position *end) {
     struct slice slice = {.rows = {out, kv->detailed}, .next = &end->key};
     size_t before = out->size;
-    tree_walk(&kv->table.unsaved, (struct bytes){0}, kv_put_snapshot_row, &slice.rows);
+    tree_walk(&kv->table.unsaved, (struct bytes){}, kv_put_snapshot_row, &slice.rows);
 
     const struct kv_position *from = &kv->parts.ends[kv->parts.count - 1];
     size_t rest_bytes = head_and_tail_bytes + out->size - before;
@@ -111,7 +111,7 @@ uint32_t kv_save(struct kv *kv, struct buffer *out) {
     out->size += PART_HEADER_BYTES;
     kv_put_snapshot_head(kv, out);
     size_t rows_at = out->size;
-    struct buffer tail = {0};
+    struct buffer tail = {};
     kv_put_snapshot_tail(kv, &tail);
     uint32_t rows = put_rows(kv, out, rows_at - header_at - PART_HEADER_BYTES + tail.size, &header.end);
     buffer_append(out, tail.data, tail.size);
@@ -126,13 +126,13 @@ uint32_t kv_save(struct kv *kv, struct buffer *out) {
 }
 
 int kv_load(struct kv *kv, struct bytes saved, bool is_last, struct error *e) {
-    struct part_header header = {0};
+    struct part_header header = {};
     struct codec c = codec_reader(saved);
     code_part_header(&c, &header);
     if (c.in.failed) {
         if (kv_restore(kv, saved, e)) return -1;
         /* Parts follow, so the store counted as large, even if the limit has been raised since. */
-        if (!is_last && !kv_saves_parts(kv)) add_part(kv, &(struct kv_position){0});
+        if (!is_last && !kv_saves_parts(kv)) add_part(kv, &(struct kv_position){});
         return 0;
     }
 

@@ -102,7 +102,7 @@ static bool take_first_key(void *ctx, struct bytes key, struct bytes value) {
 }
 
 bool kv_table_first_of_lease(const struct kv_table *t, uint64_t lease, struct kv_key *out) {
-    struct bytes both = {0};
+    struct bytes both = {};
     tree_walk(&t->by_lease, bytes_of(&lease, sizeof lease), take_first_key, &both);
     if (!both.size || memcmp(both.data, &lease, sizeof lease) != 0) return false;
     kv_key_set(out, bytes_of(both.data + sizeof lease, both.size - sizeof lease));
@@ -113,7 +113,7 @@ void kv_table_clear(struct kv_table *t) {
     tree_clear(&t->entries);
     tree_clear(&t->by_lease);
     tree_clear(&t->unsaved);
-    *t = (struct kv_table){0};
+    *t = (struct kv_table){};
 }
 
 int kv_key_order(struct bytes a, struct bytes b) {

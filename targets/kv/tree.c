@@ -151,7 +151,7 @@ static struct tree_node *remove_item(struct tree_node *n, uint32_t i) {
     memmove(n->start + i, n->start + i + 1, (n->count - i) * sizeof *n->start);
     if (--n->count > 0) return n;
     free(n);
-    return NULL;
+    return nullptr;
 }
 
 static bool is_full(const struct tree_node *n) {
@@ -221,5 +221,5 @@ static void release(struct tree_node *n) {
 
 void tree_clear(struct tree *t) {
     if (t->root) release(t->root);
-    t->root = NULL;
+    t->root = nullptr;
 }

@@ -45,5 +45,5 @@ bool backlog_is_too_long(const struct backlog *b, size_t snapshot_bytes, const s
 void backlog_free(struct backlog *b) {
     free(b->items);
     buffer_free(&b->payloads);
-    *b = (struct backlog){0};
+    *b = (struct backlog){};
 }

@@ -24,7 +24,7 @@ const char *protocol_names(void) {
 }
 
 const struct protocol *protocol_at(size_t i) {
-    return i < sizeof protocols / sizeof *protocols ? protocols[i] : NULL;
+    return i < sizeof protocols / sizeof *protocols ? protocols[i] : nullptr;
 }
 
 const struct protocol *protocol_find(const char *name) {
@@ -39,11 +39,11 @@ const struct mutant *mutant_at(size_t i) {
             if (i-- == 0) return m;
     for (const struct mutant *m = kv_mutants; m->id; m++)
         if (i-- == 0) return m;
-    return NULL;
+    return nullptr;
 }
 
 const struct mutant *mutant_find(const char *id) {
-    if (!*id) return NULL; /* most runs ask for this */
+    if (!*id) return nullptr; /* most runs ask for this */
     size_t i = 0;
     while (mutant_at(i) && strcmp(mutant_at(i)->id, id) != 0) i++;
     return mutant_at(i);
@@ -71,7 +71,7 @@ const char *protocol_nearest(const char *typed) {
 }
 
 const char *mutant_nearest(const char *typed) {
-    const char *nearest = NULL;
+    const char *nearest = nullptr;
     for (size_t i = 0; mutant_at(i); i++)
         nearest = nearest_name(typed, (const char *[]){mutant_at(i)->id, nearest}, nearest ? 2 : 1);
     return nearest;
@@ -81,7 +81,7 @@ int target_find(const char *protocol, const char *mutant, const struct protocol 
                 struct error *e) {
     bool correct = !mutant || !*mutant;
     *p = protocol_find(protocol);
-    *m = correct ? NULL : mutant_find(mutant);
+    *m = correct ? nullptr : mutant_find(mutant);
     if (!*p) return error_no_such(e, "target", protocol, protocol_nearest(protocol));
     if (!correct && !*m) return error_no_such(e, "mutant", mutant, mutant_nearest(mutant));
     if (!correct && !id_is_of(mutant, "store") && protocol_of_mutant(mutant) != *p)
@@ -99,7 +99,7 @@ static bool can_reach(const struct protocol *p, const struct moment *m) {
 const struct moment *protocol_moment_named(const struct protocol *p, const char *text) {
     for (const struct moment *const *m = __start_harrow_moments; m < __stop_harrow_moments; m++)
         if (strcmp((*m)->text, text) == 0 && can_reach(p, *m)) return *m;
-    return NULL;
+    return nullptr;
 }
 
 void protocol_moments(const struct protocol *p, const char *texts[MOMENTS_MAX]) {
@@ -113,7 +113,7 @@ void protocol_moments(const struct protocol *p, const char *texts[MOMENTS_MAX]) 
 }
 
 static int refuse_setting(const struct protocol *p, const char *text, struct error *e) {
-    struct buffer known = {0};
+    struct buffer known = {};
     for (const struct protocol_setting *s = p->settings; s < p->settings + PROTOCOL_SETTINGS_MAX && s->name; s++) {
         buffer_printf(&known, "%s%s", known.size ? ", " : "", s->name);
         for (size_t v = 0; v < PROTOCOL_VALUES_MAX && s->values[v].name; v++)
@@ -163,7 +163,7 @@ const char *variant_text(const struct protocol *p, const uint8_t settings[PROTOC
 }
 
 struct protocol_value variant_properties(const struct protocol *p, const uint8_t settings[PROTOCOL_SETTINGS_MAX]) {
-    struct protocol_value all = {0};
+    struct protocol_value all = {};
     for (size_t i = 0; i < PROTOCOL_SETTINGS_MAX; i++) {
         all.forgets |= p->settings[i].values[settings[i]].forgets;
         all.session_reads |= p->settings[i].values[settings[i]].session_reads;

@@ -39,7 +39,7 @@ static void unmark_dirty(struct channel *c) {
     if (!c->link) return;
     *c->link = c->next;
     if (c->next) c->next->link = c->link;
-    c->link = NULL;
+    c->link = nullptr;
 }
 
 static void account(struct channel *c, size_t held_bytes) {
@@ -276,7 +276,7 @@ static int connect_socket(struct channel_hub *hub, const struct sockaddr_in *to,
 struct channel *channel_connect(struct channel_hub *hub, const struct sockaddr_in *to, size_t out_bytes_max,
                                 const struct channel_events *ev, void *ctx, struct error *e) {
     int fd = hub->connect(hub, to, e);
-    return fd < 0 ? NULL : new_channel(hub, fd, false, out_bytes_max, ev, ctx);
+    return fd < 0 ? nullptr : new_channel(hub, fd, false, out_bytes_max, ev, ctx);
 }
 
 int channel_fd(const struct channel *c) {
@@ -317,7 +317,7 @@ void channel_hub_init(struct channel_hub *hub, uv_loop_t *loop) {
 }
 
 void channel_hub_close(struct channel_hub *hub) {
-    uv_close((uv_handle_t *)&hub->prepare, NULL);
+    uv_close((uv_handle_t *)&hub->prepare, nullptr);
     buffer_free(&hub->received);
 }
 

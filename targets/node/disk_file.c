@@ -268,9 +268,9 @@ void disk_file_close(struct disk_file *d) {
     free(d->slots);
     free(d->path);
     d->folder = -1;
-    d->slots = NULL;
+    d->slots = nullptr;
     d->slots_count = 0;
-    d->path = NULL;
+    d->path = nullptr;
 }
 
 bool disk_file_has_room(const struct disk_file *d, uint64_t bytes) {

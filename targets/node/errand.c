@@ -14,15 +14,15 @@ enum { QUEUE_BYTES = 4096 };
 static struct channel *visit_node(struct channel_hub *hub, const struct sockaddr_in *at,
                                   const struct channel_events *events, void *ctx, struct error *e) {
     struct channel *c = channel_connect(hub, at, QUEUE_BYTES, events, ctx, e);
-    if (!c) return NULL;
+    if (!c) return nullptr;
     channel_send_client_hello(c, true);
-    channel_send(c, WIRE_ASK, NULL, 0);
+    channel_send(c, WIRE_ASK, nullptr, 0);
     return c;
 }
 
 void errand_close(struct errand *e) {
     if (e->channel) channel_close(e->channel);
-    e->channel = NULL;
+    e->channel = nullptr;
 }
 
 PRINTF_LIKE(3, 4) static void conclude(struct errand *e, enum errand_outcome outcome, const char *format, ...) {
@@ -148,7 +148,7 @@ static void fail_visit(struct errand *e, const char *why) {
 
 static void on_close(void *ctx, struct channel *channel, const char *why, bool sent_all) {
     struct errand *e = ctx;
-    e->channel = NULL;
+    e->channel = nullptr;
     fail_visit(e, why);
 }
 

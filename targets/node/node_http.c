@@ -77,13 +77,13 @@ static bool parse_address(const char *text, struct sockaddr_in *out) {
     char host[INET_ADDRSTRLEN], digits[6];
     int end = 0;
     if (sscanf(text, "%15[0-9.]:%5[0-9]%n", host, digits, &end) != 2 || text[end]) return false;
-    unsigned long port = strtoul(digits, NULL, 10);
+    unsigned long port = strtoul(digits, nullptr, 10);
     *out = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
     return port >= 1 && port <= UINT16_MAX && inet_pton(AF_INET, host, &out->sin_addr) == 1;
 }
 
 static json_t *parse_json(struct bytes body) {
-    return json_loadb((const char *)body.data, body.size, JSON_REJECT_DUPLICATES, NULL);
+    return json_loadb((const char *)body.data, body.size, JSON_REJECT_DUPLICATES, nullptr);
 }
 
 int http_join_parse(struct bytes body, struct sockaddr_in *address, bool *as_learner, struct error *e) {
@@ -128,7 +128,7 @@ static void on_closed(uv_handle_t *handle) {
 }
 
 static void close_connection(struct http_connection *c) {
-    c->node->http[c->slot] = NULL;
+    c->node->http[c->slot] = nullptr;
     errand_close(&c->errand);
     uv_close((uv_handle_t *)&c->poll, on_closed);
     close(c->fd);
@@ -136,7 +136,7 @@ static void close_connection(struct http_connection *c) {
 
 /* An answer fits into the send buffer of a connection that has sent nothing yet. */
 static void answer(struct http_connection *c, const char *status, const char *type, struct bytes body) {
-    struct buffer out = {0};
+    struct buffer out = {};
     buffer_printf(&out, "HTTP/1.1 %s\r\nContent-Type: %s\r\nContent-Length: %zu\r\nConnection: close\r\n\r\n", status,
                   type, body.size);
     buffer_append(&out, body.data, body.size);
@@ -160,7 +160,7 @@ static void answer_json(struct http_connection *c, json_t *root) {
 }
 
 static void answer_metrics(struct http_connection *c) {
-    struct buffer body = {0};
+    struct buffer body = {};
     node_metrics_print(c->node, &body);
     answer(c, "200 OK", "text/plain; version=0.0.4; charset=utf-8", bytes_of(body.data, body.size));
     buffer_free(&body);

@@ -11,7 +11,7 @@
 #include "targets/wal/wal.h"
 
 static int save(struct node *n, const struct identity *id, struct error *e) {
-    struct buffer frame = {0};
+    struct buffer frame = {};
     uint8_t payload[IDENTITY_BYTES_MAX];
     wire_append(&frame, WIRE_IDENTITY, &(struct bytes){payload, identity_encode(id, payload)}, 1);
     int error = disk_file_save(&n->disk, NODE_IDENTITY_NAME, bytes_of(frame.data, frame.size));
@@ -28,7 +28,7 @@ static int load(struct node *n, struct identity *id, struct error *e) {
     struct bytes payload;
     int size = disk_file_load(&n->disk, NODE_IDENTITY_NAME, frame, sizeof frame);
     if (size == -ENOENT) return 0;
-    if (size > 0 && wire_parse(bytes_of(frame, (size_t)size), &type, &payload, NULL) == size &&
+    if (size > 0 && wire_parse(bytes_of(frame, (size_t)size), &type, &payload, nullptr) == size &&
         identity_decode(payload, id))
         return 1;
     error_set(e, "data directory %s: file %s: %s", n->o->data, NODE_IDENTITY_NAME,

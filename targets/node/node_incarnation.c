@@ -7,7 +7,7 @@
 #include "targets/node/node_internal.h"
 
 int incarnation_save(struct node *n, struct error *e) {
-    struct buffer frame = {0};
+    struct buffer frame = {};
     uint8_t payload[WIRE_MEMBERS_BYTES_MAX];
     wire_append(&frame, WIRE_MEMBERS, &(struct bytes){payload, wire_members_encode(&n->known, payload)}, 1);
     int error = disk_file_save(&n->disk, DISK_MEMBER_NAME, bytes_of(frame.data, frame.size));
@@ -31,7 +31,7 @@ struct members founders_of_options(const struct node_options *o) {
 
 static int create(struct node *n, struct error *e) {
     uint32_t *incarnation = &n->known.id.incarnation;
-    if (!n->o->incarnation && n->disk.base.ops->list(&n->disk.base, NULL, 0) != 0)
+    if (!n->o->incarnation && n->disk.base.ops->list(&n->disk.base, nullptr, 0) != 0)
         return error_set(
             e,
             "data directory %s is not empty; start a node that founded the cluster with --peers as before, "
@@ -87,7 +87,7 @@ int incarnation_load(struct node *n, struct error *e) {
     if (size == -ENOENT && o->nodes) return 0;
     if (size == -ENOENT) {
         if (create(n, e)) return -1;
-    } else if (size <= 0 || wire_parse(bytes_of(frame, (size_t)size), &type, &payload, NULL) != size ||
+    } else if (size <= 0 || wire_parse(bytes_of(frame, (size_t)size), &type, &payload, nullptr) != size ||
                !wire_members_decode(payload, &saved)) {
         error_set(e, "data directory %s: file %s: %s", o->data, DISK_MEMBER_NAME,
                   size < 0 ? strerror(-size) : "it is damaged");
@@ -96,7 +96,7 @@ int incarnation_load(struct node *n, struct error *e) {
         return -1;
     }
     n->config.incarnation = n->known.id.incarnation;
-    if (n->config.incarnation) n->config.founders = (struct members){0};
+    if (n->config.incarnation) n->config.founders = (struct members){};
     return 0;
 }
 
@@ -126,7 +126,7 @@ static void print_quoted(struct buffer *out, const char *text) {
 int advise_replacement(const struct node *n, struct error *e) {
     const struct node_options *o = n->o;
     const struct sockaddr_in *peer = &o->peers[o->self], *client = &o->clients[o->self];
-    struct buffer others = {0}, advice = {0};
+    struct buffer others = {}, advice = {};
     char at[ADDRESS_TEXT_MAX];
     list_others(n, &others);
     if (!o->protocol->change || !others.size) return -1;

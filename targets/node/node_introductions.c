@@ -26,7 +26,7 @@ void introduction_ask(struct channel *c) {
 /* After a change of the members, the founders no longer matter, and those that nodes have recorded may differ. */
 struct identity introduction_of(const struct node *n) {
     struct identity shown = n->identity;
-    if (n->known.index) shown.founders = (struct members){0};
+    if (n->known.index) shown.founders = (struct members){};
     return shown;
 }
 
@@ -131,7 +131,7 @@ struct enquiry {
 static uint8_t end_question(struct enquiry *q, const struct channel *c) {
     uint8_t place = 0;
     while (q->channels[place] != c) place++;
-    q->channels[place] = NULL;
+    q->channels[place] = nullptr;
     return place;
 }
 
@@ -175,14 +175,14 @@ int peers_ask_before_start(struct node *n, struct error *e) {
     uint64_t patience_of_new_ms = PATIENCE_OF_NEW_MS + 2 * n->o->election_timeout_ns / NS_PER_MS;
     uv_timer_start(&timer, on_timeout, identity_has_met_others(&n->identity) ? PATIENCE_MS : patience_of_new_ms, 0);
     EACH_PLACE(place, n->config.founders.voters & ~(1u << n->o->self)) {
-        q.channels[place] = channel_connect(&hub, &n->o->peers[place], QUEUE_BYTES, &events, &q, NULL);
+        q.channels[place] = channel_connect(&hub, &n->o->peers[place], QUEUE_BYTES, &events, &q, nullptr);
         if (q.channels[place]) introduction_ask(q.channels[place]);
     }
     while (waits(&q)) uv_run(&loop, UV_RUN_ONCE);
 
     for (size_t place = 0; place < MEMBERS_MAX; place++)
         if (q.channels[place]) channel_close(q.channels[place]);
-    uv_close((uv_handle_t *)&timer, NULL);
+    uv_close((uv_handle_t *)&timer, nullptr);
     channel_hub_close_loop(&hub);
     n->differs_from = n->overruled_by = 0; /* the connections ask again, and log what they find */
     return q.is_refused ? error_set(e, "%s", refusal.text) : 0;

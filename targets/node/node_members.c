@@ -69,7 +69,7 @@ void members_learn(struct node *n, const struct members *m, uint64_t index) {
     n->known.index = index;
     n->known.has_joined |= members_include(m, n->o->self, n->known.id.incarnation);
     if (incarnation_save(n, &e)) log_unsaved(n, &e);
-    if (n->known.has_joined && !had_joined) node_log(n, LOG_INFO, "joined", NULL);
+    if (n->known.has_joined && !had_joined) node_log(n, LOG_INFO, "joined", nullptr);
     if (node_is_out(n) && !was_out) log_removal(n);
     n->members_unsent = true;
 }
@@ -124,13 +124,13 @@ void members_tick(struct node *n) {
     errand_tick(j);
     if (!must_join(n) || j->outcome == ERRAND_DONE) {
         errand_close(j);
-        j->hub = NULL;
+        j->hub = nullptr;
         return;
     }
     if (j->outcome == ERRAND_REFUSED && !n->known.has_joined) {
         struct error e;
         error_set(&e, "cannot join the cluster: %s", j->why);
-        j->hub = NULL;
+        j->hub = nullptr;
         node_give_up(n, NODE_REFUSED, e.text);
         return;
     }

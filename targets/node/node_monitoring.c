@@ -161,7 +161,7 @@ void node_log(struct node *n, enum log_level level, const char *event_type, json
         json_decref(fields);
         return;
     }
-    struct probe p = {0};
+    struct probe p = {};
     if (n->replica && replica_running(n->replica)) replica_probe(n->replica, &p);
     json_t *line = json_pack("{s:o, s:s, s:i, s:I, s:I, s:s}", "ts", time_of_day(), "level", levels[level], "node_id",
                              n->o->self + 1, "term", (json_int_t)p.term, "index", (json_int_t)p.last_index,

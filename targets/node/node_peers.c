@@ -24,7 +24,7 @@ enum { SLOW_QUEUE_BYTES_MIN = 32 << 10, KERNEL_UNSENT_BYTES = 128 << 10 }; /* se
 static void on_connection(uv_poll_t *poll, int status, int events) {
     struct listener *l = poll->data;
     for (int i = 0; i < ACCEPTS_PER_TURN; i++) {
-        int fd = accept4(l->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        int fd = accept4(l->fd, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0)
             l->on_accept(l->node, fd);
         else if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM)
@@ -62,7 +62,7 @@ static void listener_resume(struct listener *l) {
 void listener_close(struct listener *l) {
     if (!l->open) return;
     l->open = false;
-    uv_close((uv_handle_t *)&l->poll, NULL);
+    uv_close((uv_handle_t *)&l->poll, nullptr);
     close(l->fd);
 }
 
@@ -75,7 +75,7 @@ static uint64_t connect_timeout_ns(const struct node *n) {
 
 void peers_disconnect(struct peer_link *p) {
     if (p->out) channel_close(p->out);
-    p->out = NULL;
+    p->out = nullptr;
     p->is_greeted = false;
     p->directory = 0;
 }
@@ -190,7 +190,7 @@ static void connect_to(struct peer_link *p, uint64_t now) {
     static const struct channel_events outgoing = {on_frame, on_connect, on_close};
     struct sockaddr_in at = address_of(p);
     p->greeting_due_ns = now + connect_timeout_ns(p->node);
-    p->out = channel_connect(&p->node->hub, &at, PEER_QUEUE_BYTES, &outgoing, p, NULL);
+    p->out = channel_connect(&p->node->hub, &at, PEER_QUEUE_BYTES, &outgoing, p, nullptr);
     if (!p->out) try_later(p, now);
 }
 
@@ -211,7 +211,7 @@ struct peer_link *peers_link(struct node *n, uint8_t place, struct member_id id)
 
 const struct peer_link *peers_member(const struct node *n, uint8_t place) {
     const struct peer_link *links = n->peers[place].links;
-    return links[0].is_member ? &links[0] : links[1].is_member ? &links[1] : NULL;
+    return links[0].is_member ? &links[0] : links[1].is_member ? &links[1] : nullptr;
 }
 
 uint32_t peers_reachable(const struct node *n) {

@@ -34,9 +34,9 @@ bool proposals_remove(struct proposals *all, uint64_t id, struct proposed *out) 
 
 struct proposed *proposals_find(const struct proposals *all, uint64_t session, uint64_t sequence) {
     uint32_t number = all->latest[session % PROPOSALS_BUCKETS];
-    if (session == 0 || number >= all->count) return NULL;
+    if (session == 0 || number >= all->count) return nullptr;
     struct proposed *p = &all->items[number];
-    return p->token && p->session == session && p->sequence == sequence ? p : NULL;
+    return p->token && p->session == session && p->sequence == sequence ? p : nullptr;
 }
 
 void proposals_clear(struct proposals *all) {

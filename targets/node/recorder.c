@@ -150,10 +150,10 @@ struct recorder *recorder_new(const struct protocol *p, const struct mutant *m, 
     r->bytes_max = bytes_max;
     r->interceptor.answer = record_answer;
     r->out.fd = -1;
-    r->recording = path != NULL;
+    r->recording = path != nullptr;
     if (path && recording_create(&r->out, path, e) != 0) {
         free(r);
-        return NULL;
+        return nullptr;
     }
     recording_put(
         &r->out,
@@ -185,7 +185,7 @@ struct replica *recorder_replica(struct recorder *r) {
 }
 
 const char *recorder_error(const struct recorder *r) {
-    return *r->out.error.text ? r->out.error.text : NULL;
+    return *r->out.error.text ? r->out.error.text : nullptr;
 }
 
 /* Ends the recording cleanly, as if the node had stopped here. */

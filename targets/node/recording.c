@@ -116,14 +116,14 @@ static void fail(struct recording *w, int error) {
 static bool move_window(struct recording *w, uint64_t needed) {
     if (w->window && w->offset + needed <= w->window_start + w->window_bytes) return true;
     if (w->window) munmap(w->window, w->window_bytes);
-    w->window = NULL;
+    w->window = nullptr;
     w->window_start = w->offset & ~(uint64_t)(PAGE_BYTES - 1);
     w->window_bytes = (needed + WINDOW_BYTES) & ~(uint64_t)(PAGE_BYTES - 1);
     int error = posix_fallocate(w->fd, (off_t)w->window_start, (off_t)w->window_bytes);
     if (error == 0) {
-        void *at = mmap(NULL, w->window_bytes, PROT_READ | PROT_WRITE, MAP_SHARED, w->fd, (off_t)w->window_start);
+        void *at = mmap(nullptr, w->window_bytes, PROT_READ | PROT_WRITE, MAP_SHARED, w->fd, (off_t)w->window_start);
         if (at == MAP_FAILED) error = errno;
-        w->window = at == MAP_FAILED ? NULL : at;
+        w->window = at == MAP_FAILED ? nullptr : at;
     }
     if (error) fail(w, error);
     return !error;
@@ -172,7 +172,7 @@ void recording_close(struct recording *w) {
         error_set(&w->error, "cannot truncate the recording to its size: %s", strerror(errno));
     close(w->fd);
     w->fd = -1;
-    w->window = NULL;
+    w->window = nullptr;
 }
 
 bool recording_begins(struct bytes file, uint64_t *offset) {

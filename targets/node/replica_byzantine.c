@@ -3,7 +3,7 @@
 #include "targets/node/replica_internal.h"
 
 struct seal byzantine_seal(const struct replica *r, const struct snapshot *s) {
-    if (!r->protocol->tolerates_byzantine) return (struct seal){0};
+    if (!r->protocol->tolerates_byzantine) return (struct seal){};
     return (struct seal){(uint32_t)snapshot_size(s), (uint32_t)kv_changes_hash(r->kv)};
 }
 

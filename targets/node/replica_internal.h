@@ -58,7 +58,7 @@ struct replica {
 };
 
 static inline const struct kv_rules *kv_rules_of(const struct replica *r) {
-    static const struct kv_rules correct = {0};
+    static const struct kv_rules correct = {};
     return r->mutant && r->mutant->kv_rules ? r->mutant->kv_rules : &correct;
 }
 

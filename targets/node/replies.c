@@ -36,7 +36,7 @@ static void evict(struct reply_cache *c, struct kept_reply *r) {
     if (!r->request) return;
     c->bytes -= r->result.size;
     buffer_free(&r->result);
-    *r = (struct kept_reply){0};
+    *r = (struct kept_reply){};
 }
 
 void reply_cache_add(struct reply_cache *c, struct bytes command, struct bytes result, uint64_t index) {
@@ -52,11 +52,11 @@ void reply_cache_add(struct reply_cache *c, struct bytes command, struct bytes r
 
 const struct kept_reply *reply_cache_find(const struct reply_cache *c, struct bytes command) {
     uint64_t request = hash_of(command);
-    return c->items && c->items[request % KEPT_MAX].request == request ? &c->items[request % KEPT_MAX] : NULL;
+    return c->items && c->items[request % KEPT_MAX].request == request ? &c->items[request % KEPT_MAX] : nullptr;
 }
 
 void reply_cache_clear(struct reply_cache *c) {
     for (size_t i = 0; c->items && i < KEPT_MAX; i++) evict(c, &c->items[i]);
     free(c->items);
-    *c = (struct reply_cache){0};
+    *c = (struct reply_cache){};
 }

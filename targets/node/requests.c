@@ -30,7 +30,7 @@ void requests_start(struct requests *q, uint32_t entry_points, bool admits_all) 
 }
 
 static void respond(const struct requests *q, uint64_t token, enum status status, uint8_t hint) {
-    q->env->respond(q->env->ctx, token, status, hint, bytes_of(NULL, 0), 0);
+    q->env->respond(q->env->ctx, token, status, hint, bytes_of(nullptr, 0), 0);
 }
 
 /* The window does not see the time before a request reaches the replica. But all inputs of a turn were waiting when it
@@ -75,7 +75,7 @@ uint64_t requests_add_read(struct requests *q, const struct request *request) {
     }
 
     uint32_t slot = q->free_reads_count ? q->free_reads[--q->free_reads_count] : q->reads_used++;
-    if (slot == q->reads_initialised) q->reads[q->reads_initialised++] = (struct pending_read){0};
+    if (slot == q->reads_initialised) q->reads[q->reads_initialised++] = (struct pending_read){};
     struct pending_read *pending = &q->reads[slot];
     pending->token = request->token;
     pending->ticket = admission_enter(&q->reads_admission, request->command.size, request->now_ns);

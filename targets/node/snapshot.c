@@ -9,7 +9,7 @@ static struct bytes data_of(const struct buffer *b) {
 static struct bytes after_header(struct bytes snapshot) {
     struct reader r = {.data = snapshot.data, .size = snapshot.size};
     (void)read_bytes(&r);
-    return r.failed ? (struct bytes){0} : bytes_of(r.data + r.offset, r.size - r.offset);
+    return r.failed ? (struct bytes){} : bytes_of(r.data + r.offset, r.size - r.offset);
 }
 
 uint64_t snapshot_size(const struct snapshot *s) {
@@ -26,7 +26,7 @@ struct bytes snapshot_store(const struct snapshot *s) {
 
 /* Sets `s` to the header of `saved` and an image of the store, which shares the store's memory. */
 static void use_image(struct snapshot *s, const struct kv *kv, struct bytes saved) {
-    struct buffer start = {0};
+    struct buffer start = {};
     buffer_append(&start, saved.data, saved.size - after_header(saved).size);
     snapshot_free(s);
     *s = (struct snapshot){start, kv_image_new(kv, data_of(&start))};
@@ -87,20 +87,20 @@ bool snapshot_is_valid(const struct snapshot *s, const struct kv *kv) {
 }
 
 void snapshot_install(struct snapshot *s, struct kv *kv) {
-    int failed = kv_restore(kv, snapshot_store(s), NULL);
+    int failed = kv_restore(kv, snapshot_store(s), nullptr);
     assert(!failed);
     if (kv_saves_parts(kv)) use_image(s, kv, data_of(&s->data));
 }
 
 void snapshot_offer(const struct snapshot *s, struct effects *fx) {
-    fx->snapshot = bytes_of(s->image ? NULL : s->data.data, snapshot_size(s));
+    fx->snapshot = bytes_of(s->image ? nullptr : s->data.data, snapshot_size(s));
     fx->snapshot_image = s->image;
     fx->read_image = kv_image_read;
 }
 
 void snapshot_clear(struct snapshot *s) {
     kv_image_free(s->image);
-    s->image = NULL;
+    s->image = nullptr;
     s->data.size = 0;
 }
 

@@ -50,7 +50,7 @@ enum chunk_verdict chunk_judge(struct receiver *r, uint64_t index, uint64_t term
     if (r->index != index || r->term != term) *r = (struct receiver){index, term, 0};
     if (offset != r->offset) return CHUNK_NOT_NEXT;
     if (size <= PROTOCOL_SNAPSHOT_BYTES_MAX - r->offset) return CHUNK_WANTED;
-    *r = (struct receiver){0};
+    *r = (struct receiver){};
     return CHUNK_TOO_MUCH;
 }
 

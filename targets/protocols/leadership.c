@@ -18,7 +18,7 @@ void leadership_begin(struct leadership *l, uint64_t now_ns) {
     l->lease_forbidden = false;
     l->reads.count = 0;
     l->transfer_to = NODE_NONE;
-    l->configuration = (struct members){0};
+    l->configuration = (struct members){};
     l->peers = 0;
     l->alone = false;
 }
@@ -35,7 +35,7 @@ void leadership_end(struct leadership *l, struct effects *fx) {
 
 uint64_t leadership_reached(const struct leadership *l, const struct config *c, size_t field, uint64_t own,
                             uint32_t quorum) {
-    uint64_t values[NODES_MAX] = {0};
+    uint64_t values[NODES_MAX] = {};
     for (uint8_t i = 0; i < c->nodes; i++) memcpy(&values[i], (const char *)&l->members[i] + field, sizeof *values);
     values[c->self] = own;
     if (quorum == QUORUM_OF_MEMBERS) return members_reached(&l->configuration, values);
@@ -308,7 +308,7 @@ bool leadership_next_configuration(struct leadership *l, const struct config *c,
         if (p->rounds > CATCH_UP_ROUNDS_MAX)
             finish(l, STATUS_GIVEN_UP, "a new node did not catch up in 10 rounds, and stays a learner", c, fx);
         break;
-    case CHANGE_DONE: finish(l, STATUS_OK, NULL, c, fx); break;
+    case CHANGE_DONE: finish(l, STATUS_OK, nullptr, c, fx); break;
     default: finish(l, STATUS_REFUSED, members_refusal_text(step), c, fx); break;
     }
     return false;

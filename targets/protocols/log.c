@@ -11,7 +11,7 @@ void log_init(struct log *log, const struct limits *l, void *memory) {
     log->bytes = (uint8_t *)memory + (size_t)l->log_entries_max * sizeof(struct log_item);
     log->items_mask = l->log_entries_max - 1;
     log->bytes_capacity = l->log_bytes_max;
-    log->backlog = NULL;
+    log->backlog = nullptr;
     log_reset(log, 0, 0);
 }
 
@@ -45,7 +45,7 @@ uint64_t log_bytes_from(const struct log *log, uint64_t index) {
 
 uint8_t *log_claim(struct log *log, uint64_t term, uint8_t kind, uint64_t token, size_t size) {
     uint32_t offset = place(log, (uint32_t)size);
-    if (offset == UINT32_MAX) return NULL;
+    if (offset == UINT32_MAX) return nullptr;
     log->last++;
     *log_item(log, log->last) = (struct log_item){term, token, offset, (uint32_t)size, kind};
     log->bytes_head = offset + (uint32_t)size;
@@ -55,7 +55,7 @@ uint8_t *log_claim(struct log *log, uint64_t term, uint8_t kind, uint64_t token,
 bool log_append(struct log *log, uint64_t term, uint8_t kind, uint64_t token, struct bytes payload) {
     uint8_t *at = log_claim(log, term, kind, token, payload.size);
     if (at && payload.size) memcpy(at, payload.data, payload.size);
-    return at != NULL;
+    return at != nullptr;
 }
 
 void log_cut(struct log *log, uint64_t index) {

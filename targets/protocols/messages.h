@@ -59,8 +59,8 @@ CODEC code_message_fields(struct codec *c, const struct message_field *fields, s
     if (c->layout) note_message_fields(c, fields, count);
 #pragma GCC unroll 16
     for (size_t i = 0; i < count; i++) size += fields[i].size;
-    const uint8_t *from = c->reads ? reader_take(&c->in, size) : NULL;
-    uint8_t *to = c->reads ? NULL : writer_claim(&c->out, size);
+    const uint8_t *from = c->reads ? reader_take(&c->in, size) : nullptr;
+    uint8_t *to = c->reads ? nullptr : writer_claim(&c->out, size);
     if (c->reads ? c->in.failed : c->out.failed) return;
     size_t offset = 0;
 #pragma GCC unroll 16
@@ -82,7 +82,7 @@ CODEC code_message_fields(struct codec *c, const struct message_field *fields, s
     case constant: CODE_LIST(code_message_fields, fields); break;
 #define CODE_LIST(function, ...)                                                                                       \
     do {                                                                                                               \
-        const struct message_field list[] = {__VA_ARGS__{NULL, 0}};                                                    \
+        const struct message_field list[] = {__VA_ARGS__{nullptr, 0}};                                                 \
         function(c, list, sizeof list / sizeof *list - 1);                                                             \
     } while (0)
 #define MESSAGE_NAME(code, constant, name, fields) [constant] = name,

@@ -15,7 +15,7 @@ static void enter_term(struct reader_seen *n, uint64_t term) {
 
 void reads_observe_reset(struct reads_observed *r, uint8_t node, bool is_new_member) {
     enter_term(&r->node[node], 0);
-    if (is_new_member) r->loyalty[node] = (struct loyalty){0};
+    if (is_new_member) r->loyalty[node] = (struct loyalty){};
 }
 
 /* Returns the time of the latest question that a quorum has confirmed. The nodes in `present` confirm anything. */

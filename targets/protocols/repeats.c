@@ -10,7 +10,7 @@ struct recipients repeats_decide(struct repeats *r, const struct config *c, stru
     }
 
     /* Pings get lost, too. Timers are not exact, so a whole heartbeat between two would often mean two heartbeats. */
-    struct recipients out = {0};
+    struct recipients out = {};
     EACH_PLACE(peer, to) {
         uint16_t bit = (uint16_t)(1u << peer);
         if (!(s->sent_to & bit) || r->passed[peer] > s->stamps[peer]) {

@@ -36,9 +36,9 @@ static struct slot *place_of(const struct slots *s, uint64_t number) {
 }
 
 struct slot *slots_get(const struct slots *s, uint64_t number) {
-    if (!slots_in_window(s, number)) return NULL;
+    if (!slots_in_window(s, number)) return nullptr;
     struct slot *slot = place_of(s, number);
-    return slot->number == number ? slot : NULL;
+    return slot->number == number ? slot : nullptr;
 }
 
 uint64_t slots_accepted_at(const struct slots *s, uint64_t number) {
@@ -98,7 +98,7 @@ static struct slot *note_record(struct slots *s, const struct slot_record *r, ui
 
 struct slot *slots_record(struct slots *s, const struct slot_record *r, struct effects *fx) {
     uint64_t place = slots_in_window(s, r->slot) ? append(s, r) : 0;
-    if (place == 0) return NULL;
+    if (place == 0) return nullptr;
     struct slot *slot = note_record(s, r, place);
     write_last(s, fx);
     if (slot->place == place) slot->written = fx->written;
@@ -218,5 +218,5 @@ const char *slots_check(const struct slots *s, uint64_t commit, uint64_t applied
     if (applied > commit) return "applied <= commit";
     if (commit > s->top) return "commit <= last slot";
     if (s->base > applied) return "base <= applied";
-    return NULL;
+    return nullptr;
 }

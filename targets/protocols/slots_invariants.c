@@ -40,7 +40,7 @@ static uint32_t configurations_propose(struct configurations *x, struct observer
     const struct members *present = &configuration_of(x, slot)->members;
     struct reader r = {.data = value.data, .size = value.size};
     char from[MEMBERS_TEXT_MAX], to[MEMBERS_TEXT_MAX];
-    if (!members_read(&r, next)) *next = (struct members){0};
+    if (!members_read(&r, next)) *next = (struct members){};
     if (!next->voters || !members_quorums_meet(present, next))
         invariant_broken(o, "successive quorums meet", "n%u proposed (%s) for slot %llu, which is governed by (%s)",
                          node + 1u, members_text(next, to), U(slot), members_text(present, from));
@@ -497,7 +497,7 @@ static void check_phase_1(struct observer *o, uint8_t node, const struct slot_re
     uint32_t promisers = 0, agreeing = 0;
     for (uint8_t i = 0; i < o->nodes; i++) {
         struct paxos_node *n = &observed(o)->node[i];
-        const struct slot_seen *s = r->slot <= n->top ? &n->slots[r->slot] : &(const struct slot_seen){0};
+        const struct slot_seen *s = r->slot <= n->top ? &n->slots[r->slot] : &(const struct slot_seen){};
         bool wiped = members_voting(m) >> i & 1 && m->id[i].incarnation != o->incarnation[i];
         if (wiped || s->disk_accepted >= r->ballot) return;
         accepted[i] = s->disk_accepted;

@@ -19,7 +19,7 @@ static const char outcome_key; /* its address is the registry key of the outcome
 /* Pushes a value. If it is meant for json.encode, nil becomes json.null, and lists stay lists even if they are
  * empty. */
 static void value_push(lua_State *L, const struct third_party_value *v, bool for_json) {
-    luaL_checkstack(L, 4, NULL);
+    luaL_checkstack(L, 4, nullptr);
     switch (v->kind) {
     case THIRD_PARTY_INT: lua_pushinteger(L, v->integer); return;
     case THIRD_PARTY_STRING: lua_pushlstring(L, (const char *)v->string.data, v->string.size); return;
@@ -32,7 +32,7 @@ static void value_push(lua_State *L, const struct third_party_value *v, bool for
             lua_rawseti(L, -2, (lua_Integer)i + 1);
         }
         return;
-    case THIRD_PARTY_NIL: for_json ? lua_pushlightuserdata(L, NULL) : lua_pushnil(L);
+    case THIRD_PARTY_NIL: for_json ? lua_pushlightuserdata(L, nullptr) : lua_pushnil(L);
     }
 }
 
@@ -46,7 +46,7 @@ static bool is_users_own(const char *f) {
  * empty list stays a list in json.encode, and one that ends in nil gets its length as n. */
 static void mark_lists(lua_State *L, const struct third_party_value *v) {
     if (v->kind != THIRD_PARTY_LIST) return;
-    luaL_checkstack(L, 2, NULL);
+    luaL_checkstack(L, 2, nullptr);
     json_mark_array(L);
     for (uint32_t i = 0; i < v->list_size; i++, lua_pop(L, 1)) {
         lua_rawgeti(L, -1, (lua_Integer)i + 1);
@@ -60,7 +60,7 @@ static void mark_lists(lua_State *L, const struct third_party_value *v) {
 /* Returns whether the text is an integer in canonical form ("05" and "5 " are not), and sets *number. */
 static bool is_whole_number(const char *text, size_t size, int64_t *number) {
     char again[24];
-    *number = strtoll(text, NULL, 10);
+    *number = strtoll(text, nullptr, 10);
     return snprintf(again, sizeof again, "%lld", (long long)*number) == (int)size && memcmp(again, text, size) == 0;
 }
 
@@ -199,7 +199,7 @@ static void push_reason(lua_State *L) {
         lua_insert(L, -2);
         lua_call(L, 1, 1);
     } else {
-        luaL_tolstring(L, -1, NULL);
+        luaL_tolstring(L, -1, nullptr);
     }
     if (strlen(lua_tostring(L, -1)) < lua_rawlen(L, -1)) lua_pushstring(L, message_on_top(L).text);
 }
@@ -245,7 +245,7 @@ static int name_node(lua_State *L) {
     if (lua_istable(L, 1)) push_node_number(L, 1);
     lua_Integer number = lua_isinteger(L, -1) ? lua_tointeger(L, -1) : 0;
     if (lua_isinteger(L, -1)) lua_pushfstring(L, "n%I", number);
-    const char *host = luaL_tolstring(L, -1, NULL);
+    const char *host = luaL_tolstring(L, -1, nullptr);
     uint8_t node =
         number >= 1 && number <= s->cluster->size ? (uint8_t)(number - 1) : state_node_at(s, bytes_str(host));
     if (node == NODE_NONE) node = state_node_behind(s, host);
@@ -468,7 +468,7 @@ static int close_connections(lua_State *L) {
 void connections_drop(struct state *s) {
     struct error e;
     state_begin(s, state_now(s) + CLOSE_TIMEOUT_NS);
-    (void)state_protect(s, close_connections, NULL, &e);
+    (void)state_protect(s, close_connections, nullptr, &e);
     state_close_dropped(s->L);
 }
 
@@ -508,7 +508,7 @@ bool operation_run(struct slot *sl, struct work *w) {
     if (*w->call.traceparent) sl->state.traceparent = w->call.traceparent;
     sl->state.call = &w->call;
     if (w->call.starts_program || w->call.looks_at_program) { /* after an error, the next operation reports it */
-        (void)state_protect(&sl->state, client_program_start, NULL, &e);
+        (void)state_protect(&sl->state, client_program_start, nullptr, &e);
         return true;
     }
     if (w->call.change.given) {

@@ -52,18 +52,18 @@ static void *worker_main(void *ctx) {
         if (!sl->queued && p->cluster.io) { /* in simulated time, the next call gets a new stack */
             sl->started = false;
             pthread_mutex_unlock(&p->lock);
-            return NULL;
+            return nullptr;
         }
         if (!sl->queued) {
             pthread_cond_wait(&sl->wake, &p->lock);
             continue;
         }
         struct work *w = sl->current = sl->queued;
-        sl->queued = NULL;
+        sl->queued = nullptr;
         pthread_mutex_unlock(&p->lock);
         bool reusable = run_call(sl, w);
         pthread_mutex_lock(&p->lock);
-        sl->current = NULL;
+        sl->current = nullptr;
         bool abandoned = w->abandoned;
         if (abandoned) {
             work_free(w);
@@ -79,7 +79,7 @@ static void *worker_main(void *ctx) {
     }
     pthread_mutex_unlock(&p->lock);
     state_close(&sl->state);
-    return NULL;
+    return nullptr;
 }
 
 int third_party_thread(const struct third_party_pool *p, pthread_t *thread, void *(*body)(void *), void *ctx) {
@@ -96,7 +96,7 @@ static void copy_settings(struct third_party_pool *p, const char *const *setting
     while (settings && settings[count] && settings[count + 1]) count += 2;
     const char **copy = arena_alloc(&p->memory, (count + 1) * sizeof *copy);
     for (size_t i = 0; i < count; i++) copy[i] = arena_copy(&p->memory, settings[i], strlen(settings[i]) + 1);
-    copy[count] = NULL;
+    copy[count] = nullptr;
     p->cluster.settings = copy;
 }
 
@@ -108,7 +108,7 @@ struct third_party_pool *third_party_pool_new(const struct third_party_target *t
     p->cluster = *c;
     copy_settings(p, c->settings);
     p->done_end = &p->done;
-    pthread_mutex_init(&p->lock, NULL);
+    pthread_mutex_init(&p->lock, nullptr);
     p->slots = xcalloc(slots, sizeof *p->slots);
     bool failed = (p->event_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) < 0;
     for (; p->slots_count < slots && !failed; p->slots_count++) {
@@ -116,7 +116,7 @@ struct third_party_pool *third_party_pool_new(const struct third_party_target *t
         sl->pool = sl->state.pool = p;
         sl->state.caller = p->slots_count;
         sl->state.client = p->slots_count + 1;
-        pthread_cond_init(&sl->wake, NULL);
+        pthread_cond_init(&sl->wake, nullptr);
         sl->cancel_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
         failed = sl->cancel_fd < 0;
     }
@@ -125,7 +125,7 @@ struct third_party_pool *third_party_pool_new(const struct third_party_target *t
     error_set(e, "%s: cannot open a file descriptor for each of %u clients: %s; increase `ulimit -n`", t->file_name,
               slots, strerror(errno));
     third_party_pool_free(p);
-    return NULL;
+    return nullptr;
 }
 
 void third_party_pool_free(struct third_party_pool *p) {
@@ -142,7 +142,7 @@ void third_party_pool_free(struct third_party_pool *p) {
     poll_end(p);
     for (uint32_t i = 0; i < p->slots_count; i++) {
         struct slot *sl = &p->slots[i];
-        if (sl->started && !p->cluster.io) pthread_join(sl->thread, NULL);
+        if (sl->started && !p->cluster.io) pthread_join(sl->thread, nullptr);
         if (p->cluster.io) { /* a simulated worker never resumes, so clean up for it */
             state_close(&sl->state);
             work_free(sl->current);
@@ -226,7 +226,7 @@ struct third_party_route third_party_abandon(struct third_party_pool *p, uint32_
     struct third_party_route route = {NODE_NONE, NODE_NONE};
     pthread_mutex_lock(&p->lock);
     work_free(sl->queued);
-    sl->queued = NULL;
+    sl->queued = nullptr;
     if (sl->current && !sl->current->abandoned) {
         route = route_of(sl->current);
         sl->current->abandoned = true;

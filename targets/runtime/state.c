@@ -26,9 +26,9 @@ static void *allocate_within_limit(void *ctx, void *old, size_t old_size, size_t
     if (size == 0) {
         s->memory_bytes -= old_size;
         free(old);
-        return NULL;
+        return nullptr;
     }
-    if (size > old_size && size - old_size > MEMORY_BYTES_MAX - s->memory_bytes) return NULL;
+    if (size > old_size && size - old_size > MEMORY_BYTES_MAX - s->memory_bytes) return nullptr;
     void *block = realloc(old, size);
     if (block) s->memory_bytes = s->memory_bytes - old_size + size;
     return block;
@@ -50,11 +50,11 @@ static void time_limit_hook(lua_State *L, lua_Debug *frame) {
 void state_begin(struct state *s, uint64_t deadline_ns) {
     s->deadline_ns = deadline_ns;
     s->steps = HOOK_CALLS_MAX;
-    s->traceparent = NULL;
-    s->route = NULL;
-    s->call = NULL;
+    s->traceparent = nullptr;
+    s->route = nullptr;
+    s->call = nullptr;
     s->expired = s->did_io = s->refused = s->broken = s->mistake = false;
-    s->failure = NULL;
+    s->failure = nullptr;
     lua_sethook(s->L, time_limit_hook, LUA_MASKCOUNT, INSTRUCTIONS_PER_HOOK);
 }
 
@@ -237,7 +237,7 @@ static void update_addresses(lua_State *L) {
 /* Sets cluster.kinds or cluster.services, and node.kind. The cluster is on top of the stack. */
 static void add_kinds(lua_State *L, uint32_t size) {
     struct services parts;
-    if (third_party_divide(state_of(L)->target, size, &parts, NULL) || !parts.count) return;
+    if (third_party_divide(state_of(L)->target, size, &parts, nullptr) || !parts.count) return;
     lua_getfield(L, -1, "nodes");
     lua_newtable(L);
     for (uint32_t i = 0; i < size; i++) {
@@ -373,14 +373,14 @@ static int open_with(struct state *s, const struct third_party_target *t, const 
                      int cancel_fd, lua_CFunction load, void *arg, struct error *e) {
     /* `cancelled` is not reset, because another thread may have set it already. */
     s->target = t;
-    s->io = c ? c->io : NULL;
+    s->io = c ? c->io : nullptr;
     s->cluster = c;
     s->cancel_fd = cancel_fd;
     s->memory_bytes = s->held_recently = s->moves = 0;
     s->moves_at_open = c ? host_names_moves(c->names) : 0;
     s->has_shared = false;
 #if LUA_VERSION_NUM >= 505
-    s->L = lua_newstate(allocate_within_limit, s, luaL_makeseed(NULL));
+    s->L = lua_newstate(allocate_within_limit, s, luaL_makeseed(nullptr));
 #else
     s->L = lua_newstate(allocate_within_limit, s);
 #endif
@@ -389,14 +389,14 @@ static int open_with(struct state *s, const struct third_party_target *t, const 
     s->io_refusal = NO_IO_WHILE_LOADING;
     state_begin(s, state_now(s) + THIRD_PARTY_LOAD_NS);
     int result = state_protect(s, load, arg, e);
-    s->io_refusal = NULL;
+    s->io_refusal = nullptr;
     if (result) state_close(s);
     return result;
 }
 
 int state_open(struct state *s, const struct third_party_target *t, const struct third_party_cluster *c, int cancel_fd,
                struct error *e) {
-    return open_with(s, t, c, cancel_fd, run_file, NULL, e);
+    return open_with(s, t, c, cancel_fd, run_file, nullptr, e);
 }
 
 int state_follow_moves(struct state *s, struct error *e) {
@@ -406,19 +406,19 @@ int state_follow_moves(struct state *s, struct error *e) {
 }
 
 void state_run_bare(const struct third_party_target *t, lua_CFunction body, void *arg) {
-    struct state s = {0};
-    if (open_with(&s, t, NULL, -1, body, arg, &(struct error){""}) == 0) state_close(&s);
+    struct state s = {};
+    if (open_with(&s, t, nullptr, -1, body, arg, &(struct error){""}) == 0) state_close(&s);
 }
 
 void state_close(struct state *s) {
     if (s->L) lua_close(s->L);
-    s->L = NULL;
+    s->L = nullptr;
     arena_free(&s->scratch);
 }
 
 int state_run(const struct third_party_target *t, const struct third_party_cluster *c, const char *io_refusal,
               lua_CFunction body, void *arg, struct error *e) {
-    struct state s = {0};
+    struct state s = {};
     if (state_open(&s, t, c, -1, e)) return -1;
     s.io_refusal = io_refusal;
     state_begin(&s, state_now(&s) + THIRD_PARTY_LOAD_NS);

@@ -50,7 +50,7 @@ void tool_kill(struct tool_process *p) {
         p->io->end(p->io->ctx, p->pid);
     } else {
         kill(-p->pid, SIGKILL);
-        waitpid(p->pid, NULL, 0);
+        waitpid(p->pid, nullptr, 0);
     }
     forget_process(p);
 }

@@ -37,11 +37,11 @@ static void *allocate(void *context, void *block, size_t old_size, size_t size) 
     struct budget *budget = context;
     if (size == 0) {
         free(block);
-        return NULL;
+        return nullptr;
     }
     if (block && size <= old_size) return realloc(block, size);
     budget->work += size;
-    return budget->work > budget->work_max ? NULL : realloc(block, size);
+    return budget->work > budget->work_max ? nullptr : realloc(block, size);
 }
 
 static void charge(lua_State *L, uint64_t instructions) {
@@ -68,7 +68,7 @@ static void push_and_free(lua_State *L, char *text) {
 
 /* core.run(program, arguments...) returns whether it succeeded, its output, and its errors. */
 static int run_program(lua_State *L) {
-    const char *argv[ARGUMENTS_MAX + 1] = {0};
+    const char *argv[ARGUMENTS_MAX + 1] = {};
     if (lua_gettop(L) > ARGUMENTS_MAX) return luaL_error(L, "too many profiles are enabled");
     for (int i = 0; i < lua_gettop(L); i++) argv[i] = luaL_checkstring(L, i + 1);
     char *output, *errors;
@@ -80,8 +80,8 @@ static int run_program(lua_State *L) {
 
 /* core.read(path) returns the content, or raises an error. */
 static int read_file(lua_State *L) {
-    struct buffer text = {0};
-    const char *why = file_read(luaL_checkstring(L, 1), INPUT_BYTES_MAX, &text) ? strerror(errno) : NULL;
+    struct buffer text = {};
+    const char *why = file_read(luaL_checkstring(L, 1), INPUT_BYTES_MAX, &text) ? strerror(errno) : nullptr;
     bool is_too_large = text.size > INPUT_BYTES_MAX;
     if (is_too_large)
         lua_pushfstring(L, "it has more than %d MiB; remove what the run does not need", YAML_MIB_MAX);
@@ -104,7 +104,7 @@ static int file_type(lua_State *L) {
 /* core.list(path) returns the sorted names in a directory, or nothing if the path is no directory that it can read. */
 static int list_directory(lua_State *L) {
     struct dirent **entries;
-    int count = scandir(luaL_checkstring(L, 1), &entries, NULL, alphasort);
+    int count = scandir(luaL_checkstring(L, 1), &entries, nullptr, alphasort);
     if (count < 0) return 0;
     lua_newtable(L);
     for (int i = 0; i < count; free(entries[i++])) {
@@ -121,10 +121,10 @@ static int load_image(lua_State *L) {
     struct error why = {""};
     const struct container_image *image =
         (lua_toboolean(L, 2) ? image_get : image_get_without_pull)(luaL_checkstring(L, 1), &why);
-    push_and_free(L, !image ? NULL : json_is_object(image->config) ? json_dumps(image->config, 0) : xstrdup("{}"));
-    char *scripts = image ? image_resolve(image, "/docker-entrypoint-initdb.d") : NULL;
+    push_and_free(L, !image ? nullptr : json_is_object(image->config) ? json_dumps(image->config, 0) : xstrdup("{}"));
+    char *scripts = image ? image_resolve(image, "/docker-entrypoint-initdb.d") : nullptr;
     lua_pushstring(L, why.text);
-    lua_pushboolean(L, scripts != NULL);
+    lua_pushboolean(L, scripts != nullptr);
     free(scripts);
     return 3;
 }
@@ -147,14 +147,14 @@ static void push_core(lua_State *L, const char *path) {
                                          {"file_type", file_type},       {"list", list_directory},
                                          {"yaml_events", yaml_events},   {"image", load_image},
                                          {"can_mask", can_mask_for_lua}, {"did_you_mean", yaml_did_you_mean},
-                                         {"module", load_module},        {NULL, NULL}};
+                                         {"module", load_module},        {nullptr, nullptr}};
     char *copy = xstrdup(path);
     lua_newtable(L);
     lua_pushvalue(L, -1);
     luaL_setfuncs(L, functions, 1);
     lua_pushstring(L, path);
     lua_setfield(L, -2, "path");
-    push_and_free(L, realpath(dirname(copy), NULL));
+    push_and_free(L, realpath(dirname(copy), nullptr));
     lua_setfield(L, -2, "folder");
     lua_pushinteger(L, SERVICE_NAME_BYTES - 1);
     lua_setfield(L, -2, "name_max");

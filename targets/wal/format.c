@@ -194,6 +194,6 @@ bool wal_file_number(const char *prefix, const char *name, uint64_t *number) {
     size_t length = strlen(prefix);
     bool named = strncmp(name, prefix, length) == 0 && strlen(name) == length + 16 &&
                  strspn(name + length, "0123456789abcdef") == 16;
-    *number = named ? strtoull(name + length, NULL, 16) : 0;
+    *number = named ? strtoull(name + length, nullptr, 16) : 0;
     return *number != 0;
 }

@@ -271,7 +271,7 @@ static int load_snapshot(struct recovery *r) {
     wal_file_name(WAL_SNAPSHOT_PREFIX, wanted->id, name);
     if (check_snapshots_exist(r, wanted->id, wanted->id)) return -1;
     uint64_t size;
-    const uint8_t *data = NULL;
+    const uint8_t *data = nullptr;
     if (file_size(r, name, &size) || file_read(r, name, size, &r->out->memory, &data)) return -1;
     struct wal_snapshot_reference found;
     if (!wal_snapshot_header_decode(bytes_of(data, (size_t)size), &found, &r->out->earlier_snapshots) ||
@@ -387,7 +387,7 @@ static int recover(struct recovery *r, struct wal *w, const struct wal_options *
  *| See [how to replace a node with a damaged log](kv.md#a-node-with-a-damaged-log). */
 enum wal_status wal_open(struct disk *disk, struct wal_options options, struct wal **opened, struct wal_recovered *out,
                          struct error *e) {
-    *out = (struct wal_recovered){0};
+    *out = (struct wal_recovered){};
     struct wal *w = xcalloc(1, sizeof *w);
     w->disk = disk;
     w->bugs = options.bugs;
@@ -404,7 +404,7 @@ enum wal_status wal_open(struct disk *disk, struct wal_options options, struct w
     }
     free(r.names);
     free(r.segments);
-    *opened = failed ? NULL : w;
+    *opened = failed ? nullptr : w;
     return !failed ? WAL_OK : r.is_corrupt ? WAL_CORRUPT : WAL_IO;
 }
 
@@ -429,7 +429,7 @@ int wal_read_snapshot(struct wal *w, uint32_t age, struct buffer *out, struct er
     if (file_size(&r, name, &size)) return -1;
     out->size = 0;
     buffer_reserve(out, (size_t)size + 1);
-    const uint8_t *data = NULL;
+    const uint8_t *data = nullptr;
     if (file_read(&r, name, size, out, &data)) return -1;
 
     struct wal_snapshot_reference found;
@@ -446,5 +446,5 @@ int wal_read_snapshot(struct wal *w, uint32_t age, struct buffer *out, struct er
 void wal_recovered_free(struct wal_recovered *r) {
     free(r->entries);
     buffer_free(&r->memory);
-    *r = (struct wal_recovered){0};
+    *r = (struct wal_recovered){};
 }

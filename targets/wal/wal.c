@@ -57,7 +57,7 @@ void wal_need(struct wal *w, uint64_t written) {
 uint64_t wal_truncate(struct wal *w, uint64_t index) {
     if (!accept(w, 0)) return w->written;
     wal_state_truncate(&w->accepted, index);
-    wal_put_record(&w->out, WAL_TRUNCATE, 0, index, 0, bytes_of(NULL, 0));
+    wal_put_record(&w->out, WAL_TRUNCATE, 0, index, 0, bytes_of(nullptr, 0));
     return w->written;
 }
 
@@ -257,7 +257,7 @@ uint64_t wal_durable(const struct wal *w) {
 }
 
 const char *wal_error(const struct wal *w) {
-    return w->failed ? w->error.text : NULL;
+    return w->failed ? w->error.text : nullptr;
 }
 
 void wal_close(struct wal *w) {

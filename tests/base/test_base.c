@@ -25,7 +25,7 @@ static void an_error_may_quote_the_one_it_replaces(void **state) {
     assert_int_equal(error_set(&e, "disk %d", 3), -1);
     assert_int_equal(error_set(&e, "node 2: %s", e.text), -1);
     assert_string_equal(e.text, "node 2: disk 3");
-    assert_int_equal(error_set(NULL, "nobody asked"), -1);
+    assert_int_equal(error_set(nullptr, "nobody asked"), -1);
     char *large = xcalloc(1, 2000);
     memset(large, 'x', 1999);
     error_set(&e, "%s", large);
@@ -36,7 +36,7 @@ static void an_error_may_quote_the_one_it_replaces(void **state) {
 static void an_arena_keeps_its_blocks_over_a_reset(void **state) {
     struct arena a = {.block_size = 256};
     struct prng p;
-    void *first = NULL;
+    void *first = nullptr;
     for (int round = 0; round < 5; round++) {
         uint8_t *memory[100];
         size_t sizes[100];
@@ -68,11 +68,11 @@ static void strings_are_formatted_at_their_full_length(void **state) {
 }
 
 static void a_buffer_of_text_ends_in_a_nul_that_is_not_counted(void **state) {
-    struct buffer b = {0};
+    struct buffer b = {};
     for (int i = 0; i < 100; i++) buffer_printf(&b, "%d,", i);
     assert_int_equal(b.size, 290);
     assert_int_equal(strlen((const char *)b.data), 290);
-    buffer_append(&b, NULL, 0);
+    buffer_append(&b, nullptr, 0);
     buffer_append(&b, "xyz", 3);
     assert_memory_equal(b.data + b.size - 6, "99,xyz", 6);
     buffer_free(&b);
@@ -101,7 +101,7 @@ static void what_is_written_is_read(void **state) {
 }
 
 static void overflows_fail_for_good_and_touch_nothing(void **state) {
-    uint8_t memory[8] = {0};
+    uint8_t memory[8] = {};
     struct writer w = {memory, 0, 4, false};
     write_u64(&w, UINT64_MAX);
     write_u8(&w, 0xff);
@@ -117,14 +117,14 @@ static void overflows_fail_for_good_and_touch_nothing(void **state) {
 }
 
 static void hashes_are_the_published_ones(void **state) {
-    assert_true(hash_bytes(bytes_of(NULL, 0), 0) == UINT64_C(0x2d06800538d394c2));
+    assert_true(hash_bytes(bytes_of(nullptr, 0), 0) == UINT64_C(0x2d06800538d394c2));
     assert_true(hash_u64(UINT64_C(1477776061723855037)) == UINT64_C(1985237415132408290));
     assert_true(hash_bytes(bytes_str("a"), 0) != hash_bytes(bytes_str("a"), 1));
     assert_true(hash_mix(hash_mix(0, 1), 2) != hash_mix(hash_mix(0, 2), 1));
 }
 
 static void a_map_holds_what_was_put(void **state) {
-    struct map64 m = {0};
+    struct map64 m = {};
     struct prng p;
     static uint64_t naive[3000];
     prng_seed(&p, 1, 1);
@@ -135,7 +135,7 @@ static void a_map_holds_what_was_put(void **state) {
         for (int i = 0; i < 20000; i++) {
             uint64_t k = prng_below(&p, 3000), key = k % 2 ? k : k << 40;
             bool inserted;
-            uint64_t *value = map64_put(&m, key, i % 2 ? &inserted : NULL);
+            uint64_t *value = map64_put(&m, key, i % 2 ? &inserted : nullptr);
             if (i % 2) assert_int_equal(inserted, naive[k] == 0);
             assert_true(*value == naive[k]);
             count += naive[k] == 0;
@@ -176,7 +176,7 @@ static void the_draws_of_a_seed_are_fixed_for_ever(void **state) {
 }
 
 static void streams_of_neighbouring_seeds_share_nothing(void **state) {
-    struct map64 seen = {0};
+    struct map64 seen = {};
     for (uint64_t seed = 0; seed < 30; seed++) {
         for (uint64_t stream = 0; stream < 30; stream++) {
             struct prng p;
@@ -194,7 +194,7 @@ static void streams_of_neighbouring_seeds_share_nothing(void **state) {
 static void draws_below_a_bound_are_unbiased(void **state) {
     struct prng p;
     prng_seed(&p, 1, 1);
-    unsigned counts[7] = {0}, upper = 0;
+    unsigned counts[7] = {}, upper = 0;
     for (int i = 0; i < 700000; i++) counts[prng_below(&p, 7)]++;
     for (size_t i = 0; i < 7; i++) assert_in_range(counts[i], 98500, 101500);
     /* With a bound of 3/4 of the range, a plain multiplication or modulo would favour some thirds twofold. */
@@ -224,7 +224,7 @@ static void exponential_draws_have_the_right_distribution(void **state) {
     struct prng p;
     prng_seed(&p, 1, 1);
     const uint64_t mean = 1000000;
-    double sum = 0, squares = 0, beyond[8] = {0};
+    double sum = 0, squares = 0, beyond[8] = {};
     for (int i = 0; i < DRAWS; i++) {
         uint64_t x = prng_exponential(&p, mean);
         assert_true(x <= 32 * mean);
@@ -268,7 +268,7 @@ static void zipf_ranks_come_as_often_as_their_weights(void **state) {
     for (size_t e = 0; e < 4; e++) {
         struct zipf z;
         struct prng p;
-        unsigned counts[100] = {0};
+        unsigned counts[100] = {};
         double total = 0;
         prng_seed(&p, 1, e);
         zipf_init(&z, 100, exponents[e]);
@@ -300,7 +300,7 @@ static int compare_items(const void *a, const void *b) {
 static void items_leave_by_time_and_then_by_sequence(void **state) {
     enum { ITEMS = 5000 };
     static struct heap_item items[ITEMS];
-    struct heap h = {0};
+    struct heap h = {};
     struct prng p;
     prng_seed(&p, 1, 1);
     assert_null(heap_top(&h));
@@ -323,7 +323,7 @@ static void items_leave_by_time_and_then_by_sequence(void **state) {
 static void a_heap_that_fills_and_drains_pops_the_least_item(void **state) {
     enum { ITEMS_MAX = 3 * HEAP_FRONT_MAX };
     struct heap_item items[ITEMS_MAX];
-    struct heap h = {0};
+    struct heap h = {};
     struct prng p;
     prng_seed(&p, 1, 2);
     size_t count = 0;
@@ -346,11 +346,11 @@ static void a_heap_that_fills_and_drains_pops_the_least_item(void **state) {
 }
 
 static void a_heap_in_use_never_goes_back_in_time(void **state) {
-    struct heap h = {0};
+    struct heap h = {};
     struct prng p;
     prng_seed(&p, 1, 1);
     uint64_t sequence = 0, pops = 0;
-    struct heap_item last = {0};
+    struct heap_item last = {};
     for (int i = 0; i < 200000; i++) {
         if (h.count == 0 || prng_below(&p, 100) < 51) {
             sequence++;
@@ -403,5 +403,5 @@ int main(void) {
         cmocka_unit_test(a_heap_that_fills_and_drains_pops_the_least_item),
         cmocka_unit_test(a_heap_in_use_never_goes_back_in_time),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

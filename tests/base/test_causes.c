@@ -73,7 +73,7 @@ static void each_released_id_remains_and_follows_from_its_wording(void **state) 
     size_t count = 0;
     assert_non_null(text);
     strtok_r(text, "\n", &rest);
-    for (char *line; (line = strtok_r(NULL, "\n", &rest)); count++) {
+    for (char *line; (line = strtok_r(nullptr, "\n", &rest)); count++) {
         const char *kind = strsep(&line, "|");
         expect_released(kind, line);
     }
@@ -149,5 +149,5 @@ int main(void) {
         cmocka_unit_test(a_result_that_was_stored_without_an_id_gets_one),
         cmocka_unit_test(the_benchmark_names_existing_kinds),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -35,5 +35,5 @@ static void a_file_is_found_and_read_once_it_is_written(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_file_is_found_and_read_once_it_is_written)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -47,5 +47,5 @@ int main(void) {
         cmocka_unit_test(tokens_cover_any_text),
         cmocka_unit_test(only_a_field_of_the_outermost_object_is_found),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -22,11 +22,11 @@ struct example {
 };
 
 #define AT(member) SCHEMA_AT(struct example, member)
-static const char *const colors[] = {"red", "green", "blue", NULL};
+static const char *const colors[] = {"red", "green", "blue", nullptr};
 static const struct schema_field word = {.type = SCHEMA_STRING, .size = sizeof(char *)};
 static const struct schema_field entry = {.type = SCHEMA_TEXT, SCHEMA_AT(struct entry, text)};
-static const struct schema_field deep_fields[] = {{"share", SCHEMA_NUMBER, AT(share), .required = true}, {NULL}};
-static const struct schema_field inner_fields[] = {{"deep", SCHEMA_TABLE, .fields = deep_fields}, {NULL}};
+static const struct schema_field deep_fields[] = {{"share", SCHEMA_NUMBER, AT(share), .required = true}, {}};
+static const struct schema_field inner_fields[] = {{"deep", SCHEMA_TABLE, .fields = deep_fields}, {}};
 static const struct schema_field fields[] = {
     {"count", SCHEMA_INTEGER, AT(count), .low = 1, .high = 9},
     {"color", SCHEMA_CHOICE, AT(color), .choices = colors},
@@ -35,7 +35,7 @@ static const struct schema_field fields[] = {
     {"words", SCHEMA_LIST, SCHEMA_COUNTED_ITEMS(struct example, words), .item = &word, .high = 2},
     {"entries", SCHEMA_MAP, SCHEMA_COUNTED_ITEMS(struct example, entries), .item = &entry},
     {"inner", SCHEMA_TABLE, .fields = inner_fields},
-    {NULL},
+    {},
 };
 
 static struct arena memory;
@@ -105,5 +105,5 @@ int main(void) {
         cmocka_unit_test(values_reach_their_members),
         cmocka_unit_test(messages_name_the_field),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -22,7 +22,7 @@ static struct members random_members(struct prng *p, bool may_be_joint) {
 }
 
 static struct member_change random_change(struct prng *p, const struct members *m) {
-    struct member_change c = {0};
+    struct member_change c = {};
     uint16_t *masks[] = {&c.voters, &c.learners, &c.remove};
     for (uint32_t place = 0; place < PLACES; place++) {
         uint64_t kind = prng_below(p, 7);
@@ -110,7 +110,7 @@ static void assert_change_is_done(const struct members *before, const struct mem
 static void a_change_ends_after_three_steps_whose_quorums_meet(void **state) {
     struct prng p;
     prng_seed(&p, 4, 0);
-    int seen[CHANGE_REFUSED_NO_VOTER + 1] = {0}, joint = 0;
+    int seen[CHANGE_REFUSED_NO_VOTER + 1] = {}, joint = 0;
     for (int i = 0; i < CASES; i++) {
         const struct members before = random_members(&p, false);
         struct member_change c = random_change(&p, &before);
@@ -177,5 +177,5 @@ int main(void) {
         cmocka_unit_test(a_configuration_is_read_as_written_and_never_from_a_part),
         cmocka_unit_test(the_text_names_each_part),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -72,5 +72,5 @@ int main(void) {
         TEST(the_tightest_ancestor_decides_and_its_cache_is_free),
         TEST(a_container_of_version_1_sees_its_cgroup_at_the_top),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -121,7 +121,7 @@ static bool model_knows(const struct model *m, uint16_t f) {
     if (row(f)->argument == ARGUMENT_PAIR) argument = history_pair(h, argument, argument);
     add_op(h, 0, 1, 2, row(f)->recorded, "k", argument, OP_OK, VALUE_OF_NIL);
     struct check_result r;
-    check_linearizable(h, m, NULL, &r);
+    check_linearizable(h, m, nullptr, &r);
     bool known = r.verdict != VERDICT_UNKNOWN;
     check_result_free(&r);
     history_free(h);
@@ -170,7 +170,7 @@ static struct history *random_history(struct prng *p, const uint16_t *functions,
     uint32_t states_count = 0;
     memset(&value, 0, sizeof value);
     for (uint32_t done = 0; done < count; done++) {
-        struct planned *next = NULL;
+        struct planned *next = nullptr;
         for (uint32_t i = 0; i < count; i++)
             if (ops[i].effect != UINT64_MAX && (!next || ops[i].effect < next->effect)) next = &ops[i];
         if (!next) break;
@@ -202,7 +202,7 @@ static uint32_t expect_agreement(const struct model *m, const uint16_t *function
         prng_seed(&p, seed, stream);
         struct history *h = random_history(&p, functions, count);
         struct check_result r;
-        check_linearizable(h, m, NULL, &r);
+        check_linearizable(h, m, nullptr, &r);
         bool expected = oracle_linearizable(h, model_name(m), TOUCHING_IS_CONCURRENT);
         if (r.verdict != (expected ? VERDICT_VALID : VERDICT_INVALID)) {
             print_history(h);
@@ -257,5 +257,5 @@ int main(void) {
         cmocka_unit_test(the_search_agrees_with_the_oracle_on_every_operation),
         cmocka_unit_test(no_model_is_chosen_for_sets_beside_other_keys),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -74,5 +74,5 @@ int main(void) {
         cmocka_unit_test(each_service_needs_its_own_majority),
         cmocka_unit_test(a_declared_shape_decides_who_can_serve),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

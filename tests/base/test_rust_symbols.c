@@ -63,5 +63,5 @@ int main(void) {
         cmocka_unit_test(other_and_damaged_symbols_get_no_name),
         cmocka_unit_test(a_function_belongs_to_the_crate_that_defines_it),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -25,7 +25,7 @@ static void expect_resolved(const struct secret_set *s, const char *text, const 
 
 static void expect_concealed(struct secret_set *s, const char *label, const char *text, const char *wanted) {
     struct buffer concealed = {};
-    secrets_conceal(s, label, bytes_str(text), (const char *[]){"orders", NULL}, &concealed);
+    secrets_conceal(s, label, bytes_str(text), (const char *[]){"orders", nullptr}, &concealed);
     assert_string_equal(buffer_text(&concealed), wanted);
     expect_resolved(s, wanted, text);
     buffer_free(&concealed);
@@ -69,7 +69,7 @@ static void odd_references_do_no_harm(void **) {
     expect_resolved(&s, "<harrow-secret:p:6:50>|<harrow-secret:p:50:1>", "one|");
 
     struct buffer again = {};
-    secrets_conceal(&s, "t", bytes_str("<harrow-secret:harrow>"), NULL, &again);
+    secrets_conceal(&s, "t", bytes_str("<harrow-secret:harrow>"), nullptr, &again);
     assert_string_equal(buffer_text(&again), "<harrow-secret:harrow>");
     buffer_free(&again);
     secret_set_free(&s);
@@ -79,5 +79,5 @@ int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(values_and_their_parts_have_names),
                                        cmocka_unit_test(other_spellings_need_the_original_text),
                                        cmocka_unit_test(odd_references_do_no_harm)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -27,8 +27,8 @@ static void expect_gone(const char *form) {
     char *text = xformat("<%s>", form), *wanted = xstrdup(text);
     memset(wanted + 1, '*', strlen(form));
     for (size_t cut = 0; cut <= strlen(text); cut++) {
-        struct secret_stream stream = {0};
-        struct buffer all = {0};
+        struct secret_stream stream = {};
+        struct buffer all = {};
         struct bytes first = secret_stream_pass(&stream, bytes_of(text, cut), false);
         buffer_append(&all, first.data, first.size);
         struct bytes second = secret_stream_pass(&stream, bytes_str(text + cut), true);
@@ -42,7 +42,7 @@ static void expect_gone(const char *form) {
 }
 
 static void without_secrets_nothing_is_copied_or_held(void **state) {
-    struct secret_stream stream = {0};
+    struct secret_stream stream = {};
     struct bytes text = bytes_str("50%");
     assert_int_equal(add(" \n"), SECRET_MASKED);
     assert_false(secrets_exist());
@@ -106,7 +106,7 @@ static void short_and_common_values_are_reported(void **state) {
 }
 
 static void a_long_value_is_masked_also_if_it_is_cut(void **state) {
-    struct buffer value = {0};
+    struct buffer value = {};
     for (int i = 0; i < 40; i++) buffer_printf(&value, "é%dq", i);
     add(buffer_text(&value));
     expect_gone(buffer_text(&value));
@@ -123,7 +123,7 @@ static void a_message_is_masked_before_it_is_cut(void **state) {
 }
 
 static void a_stream_holds_back_no_whole_line(void **state) {
-    struct secret_stream stream = {0};
+    struct secret_stream stream = {};
     add("first line 1\nsecond line 2");
     assert_int_equal(secret_stream_pass(&stream, bytes_str("first line 1\n"), false).size, 13);
     assert_int_equal(secret_stream_pass(&stream, bytes_str("# seco"), false).size, 2);
@@ -132,7 +132,7 @@ static void a_stream_holds_back_no_whole_line(void **state) {
 }
 
 static void a_value_is_masked_if_its_writer_stops_in_the_middle(void **state) {
-    struct secret_stream stream = {0};
+    struct secret_stream stream = {};
     add("pistachio-88");
     assert_true(bytes_equal(secret_stream_pass(&stream, bytes_str("# pistac"), true), bytes_str("# ******")));
     assert_true(bytes_equal(secret_stream_pass(&stream, bytes_str("hio-88 pi"), true), bytes_str("****** pi")));
@@ -140,7 +140,7 @@ static void a_value_is_masked_if_its_writer_stops_in_the_middle(void **state) {
 }
 
 static void json_stays_valid(void **state) {
-    struct buffer copy = {0};
+    struct buffer copy = {};
     add("nutmeg12");
     add("20261234");
     struct bytes masked = secrets_hidden_in_json(bytes_str("{\"\\\"nutmeg12\":[20261234,\"\\nutmeg12\"]}"), &copy);
@@ -162,5 +162,5 @@ int main(void) {
         cmocka_unit_test(a_value_is_masked_if_its_writer_stops_in_the_middle),
         cmocka_unit_test(json_stays_valid),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -66,5 +66,5 @@ static void a_stopped_clock_reaches_no_time_limit(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_slow_machine_gets_as_far_as_a_fast_one),
                                        cmocka_unit_test(a_stopped_clock_reaches_no_time_limit)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

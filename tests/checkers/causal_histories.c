@@ -31,7 +31,7 @@ static void hear_of(struct replicas *r, const struct txn *txns, uint32_t process
 static void run_on_replica(struct replicas *r, struct txn *txns, uint32_t process, uint32_t txn) {
     struct txn *t = &txns[txn];
     bool own[KEYS_MAX] = {false};
-    int32_t written[KEYS_MAX] = {0};
+    int32_t written[KEYS_MAX] = {};
     r->causes_of[txn] = r->heard[process];
     for (uint32_t k = 0; k < t->count; k++) {
         struct part *part = &t->parts[k];
@@ -55,7 +55,7 @@ static void plan(struct prng *p, struct txn *t, uint32_t number, uint32_t keys, 
 }
 
 struct history *transactions_random_causal(struct prng *p) {
-    struct txn txns[TXNS_MAX] = {0};
+    struct txn txns[TXNS_MAX] = {};
     struct replicas r = {.causes = prng_below(p, 4) > 0, .agree = prng_below(p, 2)};
     uint32_t count = (uint32_t)prng_between(p, 2, 7), processes = (uint32_t)prng_between(p, 1, PROCESSES_MAX);
     uint32_t keys = prng_below(p, 2) ? 1 : (uint32_t)prng_between(p, 2, KEYS_MAX), parts_max = prng_below(p, 4) ? 1 : 3;
@@ -113,7 +113,7 @@ static bool some_order(const struct causes *c, uint32_t members, uint32_t looked
 }
 
 static bool explains_each(const struct causes *c, bool memory) {
-    const struct db empty = {0};
+    const struct db empty = {};
     for (uint32_t o = 0; o < c->count; o++) {
         if (!(c->happened >> o & 1)) continue;
         uint32_t members = c->past[o] | 1u << o, looked_at = 1u << o;
@@ -126,7 +126,7 @@ static bool explains_each(const struct causes *c, bool memory) {
 
 static bool agrees_with_all(const struct causes *c) {
     for (uint32_t o = 0; o < c->count; o++) {
-        struct db db = {0};
+        struct db db = {};
         if (!(c->happened >> o & 1)) continue;
         for (uint32_t n = 0; n < c->placed; n++)
             if (c->past[o] >> c->by_all[n] & 1) run_one(c, c->by_all[n], false, &db);
@@ -213,7 +213,7 @@ static bool is_causal(const struct txn *txns, uint32_t count, uint32_t happened,
 }
 
 bool oracle_causal(const struct history *h, const char *consistency) {
-    struct txn txns[TXNS_MAX] = {0};
+    struct txn txns[TXNS_MAX] = {};
     assert(h->count <= TXNS_MAX);
     uint32_t count = txns_from_history(h, txns);
     for (uint32_t happened = 0; happened < 1u << count; happened++) {

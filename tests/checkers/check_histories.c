@@ -111,7 +111,7 @@ static bool was_cas_that_saw(const struct history *h, uint32_t op) {
 
 static bool known_to_fail(struct oracle *o, const struct configuration *c) {
     uint64_t hash = hash_bytes(bytes_of(c, sizeof *c), 0);
-    uint64_t *last = map64_put(&o->chains, hash, NULL);
+    uint64_t *last = map64_put(&o->chains, hash, nullptr);
     for (uint64_t i = *last; i; i = o->chain[i - 1])
         if (memcmp(&o->failed[i - 1], c, sizeof *c) == 0) return true;
     if (o->failed_count == o->failed_capacity) {
@@ -375,7 +375,7 @@ static struct value random_result(struct prng *p, struct history *h, const struc
 struct history *history_random(struct prng *p, const struct history_shape *shape, uint64_t instants) {
     struct history *h = history_new();
     struct planned *ops = xmalloc(shape->ops * sizeof *ops);
-    uint64_t free_at[16] = {0};
+    uint64_t free_at[16] = {};
     uint32_t process[16], processes = shape->clients;
     for (uint32_t c = 0; c < shape->clients; c++) process[c] = c;
     for (uint32_t i = 0; i < shape->ops; i++) {
@@ -426,7 +426,7 @@ bool plant_stale_read(struct prng *p, struct history *h, uint32_t from) {
 }
 
 void print_history(const struct history *h) {
-    struct buffer text = {0};
+    struct buffer text = {};
     uint32_t *ops = xmalloc(((size_t)h->count + 1) * sizeof *ops);
     for (uint32_t op = 0; op < h->count; op++) ops[op] = op;
     check_print_ops(h, ops, h->count, &text);

@@ -33,7 +33,7 @@ void print_judged(const struct history *h, const struct check_result *r) {
 
 void expect_result(check_function *check, struct history *h, enum verdict verdict, const char *words,
                    uint32_t ops_count) {
-    struct check_result r = run_check(check, h, NULL);
+    struct check_result r = run_check(check, h, nullptr);
     result_require_evidence(&r);
     if (r.verdict != verdict || !strstr(r.detail, words) || (ops_count && r.ops_count != ops_count))
         fail_msg("%s: %s: %s (%u operations), not %s: %s (%u)", r.name, verdict_name(r.verdict), r.detail, r.ops_count,

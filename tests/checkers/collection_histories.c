@@ -275,7 +275,7 @@ static void happen_late(struct maker *m) {
 
 struct history *collection_random(struct prng *p, const struct collection_shape *shape) {
     struct maker m = {.p = p, .shape = shape, .h = history_new(), .processes = shape->clients};
-    struct client clients[8] = {0};
+    struct client clients[8] = {};
     assert(shape->ops <= OPS_MAX && shape->clients <= 8 && shape->keys <= 4);
     for (uint32_t k = 0; k < shape->keys; k++) m.keys[k] = history_intern(m.h, (const char *[]){"a", "b", "c", "d"}[k]);
     for (uint32_t c = 0; c < shape->clients; c++) clients[c].process = c;

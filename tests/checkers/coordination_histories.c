@@ -117,7 +117,7 @@ bool oracle_lock(const struct history *h, enum lock_rule rule, uint32_t permits)
 struct history *lock_random(struct prng *p, bool named, uint32_t amount_max) {
     struct history *h = history_new();
     uint32_t process[CLIENTS] = {0, 1, 2, 3};
-    uint64_t free_ns[CLIENTS] = {0};
+    uint64_t free_ns[CLIENTS] = {};
     int64_t token = 10;
     for (uint64_t i = 0, count = 3 + prng_below(p, 7); i < count; i++) {
         uint32_t client = (uint32_t)prng_below(p, CLIENTS - 1);
@@ -235,7 +235,7 @@ struct history *lease_random(struct prng *p, uint32_t wrong_ppm) {
     static const char *const names[] = {"read", "read", "read", "keepalive", "keepalive", "revoke"};
     struct lease_maker m = {.p = p, .h = history_new(), .now_ns = NS_PER_MS, .wrong_ppm = wrong_ppm};
     uint64_t ops = 2 + prng_below(p, 8), most = 6 - prng_below(p, 2);
-    uint32_t fault = history_fault_start(m.h, 0, "kill", NULL, NULL);
+    uint32_t fault = history_fault_start(m.h, 0, "kill", nullptr, nullptr);
     lease_op(&m, "grant", 2 * NS_PER_MS);
     for (uint64_t i = 0; i < ops; i++) {
         m.now_ns += 1 + prng_below(p, 6 * NS_PER_MS);

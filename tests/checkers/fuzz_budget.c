@@ -60,7 +60,7 @@ static timer_t start_measuring(void) {
     struct sigaction action = {.sa_handler = note_deadline, .sa_flags = SA_RESTART};
     timer_t timer;
     event._sigev_un._tid = (pid_t)syscall(SYS_gettid);
-    sigaction(SIGRTMIN, &action, NULL);
+    sigaction(SIGRTMIN, &action, nullptr);
     if (timer_create(CLOCK_MONOTONIC, &event, &timer)) abort();
     if (!__sanitizer_install_malloc_and_free_hooks(note_malloc, note_free)) abort();
     return timer;
@@ -68,7 +68,7 @@ static timer_t start_measuring(void) {
 
 static void set_timer(timer_t timer, uint64_t ns) {
     struct itimerspec when = {.it_value = {(time_t)(ns / NS_PER_S), (long)(ns % NS_PER_S)}};
-    timer_settime(timer, 0, &when, NULL);
+    timer_settime(timer, 0, &when, nullptr);
 }
 
 /* Models of the user's own: some that grow, some that are wrong. */
@@ -108,7 +108,7 @@ static const struct {
 
 /* Of transactions; those that are decided in different ways. */
 static const char *const consistencies[] = {
-    NULL,
+    nullptr,
     "read-committed",
     "repeatable-read",
     "snapshot-isolation",
@@ -227,7 +227,7 @@ static struct spent spend(timer_t timer, const struct choice *c, struct script *
     judge(c, own, h, o, r);
     uint64_t end_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID);
     set_timer(timer, 0);
-    note_malloc(NULL, 0);
+    note_malloc(nullptr, 0);
     return (struct spent){end_ns > cpu_ns_at_deadline ? end_ns - cpu_ns_at_deadline : 0, allocated_bytes_max - before};
 }
 
@@ -246,7 +246,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const struct hostile s = decode(&in, &c);
     struct history *h = hostile_history(&s);
     struct error e;
-    struct script *own = c.own ? script_load_model("model.lua", bytes_str(c.own), &e) : NULL;
+    struct script *own = c.own ? script_load_model("model.lua", bytes_str(c.own), &e) : nullptr;
     struct check_result r;
     struct spent spent = spend(timer, &c, own, h, &o, &r);
     uint64_t late_ns_max = o.deadline_ms * NS_PER_MS / 10 * SLOWDOWN;

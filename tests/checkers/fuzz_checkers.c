@@ -59,7 +59,7 @@ static void decode_step(struct decoder *d) {
     d->now += b / 16 > 8 ? UINT64_C(1) << (b / 16) : b / 64;
     if (b / 16 == 15) {
         uint8_t how = read_u8(&d->in);
-        uint32_t fault = history_fault_start(d->h, d->now, how & 1 ? "cut\n" : "kill", NULL, NULL);
+        uint32_t fault = history_fault_start(d->h, d->now, how & 1 ? "cut\n" : "kill", nullptr, nullptr);
         if (how & 2) history_fault_end(d->h, fault, d->now + how, how & 4, how);
     } else if (b / 16 == 14 && d->h->count) { /* a log that lies */
         d->h->complete_ns[read_u8(&d->in) % d->h->count] = read_u64(&d->in);
@@ -73,7 +73,7 @@ static void decode_step(struct decoder *d) {
 static void look_at(const struct history *h, struct check_result *r) {
     assert(r->name && r->detail && !strchr(r->detail, '\n') && r->verdict <= VERDICT_INVALID);
     for (uint32_t i = 0; i < r->ops_count; i++) assert(r->ops[i] < h->count && (i == 0 || r->ops[i - 1] < r->ops[i]));
-    struct buffer text = {0};
+    struct buffer text = {};
     check_print_ops(h, r->ops, r->ops_count, &text);
     buffer_free(&text);
     check_result_free(r);

@@ -66,7 +66,7 @@ static void judge(const struct history *h, bool logs, const struct check_options
     uint64_t start_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID);
     (logs ? check_log : check_watch)(h, o, &r);
     uint64_t took_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID) - start_ns;
-    note_malloc(NULL, 0);
+    note_malloc(nullptr, 0);
     size_t bytes = allocated_bytes_max - before;
     if (getenv("FUZZ_VERBOSE"))
         fprintf(stderr, "%s %6u operations: %s, %4llu of %4llu ms, %6.2f of %3llu MiB: %.150s\n", r.name, h->count,

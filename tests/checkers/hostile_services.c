@@ -79,7 +79,7 @@ static void spoil(const struct hostile *o, struct history *h) {
 struct history *hostile_service_history(const struct hostile *o) {
     const struct bench_service *s = services, *end = services + sizeof services / sizeof *services;
     while (s < end && strcmp(s->check, o->check) != 0) s++;
-    if (s == end) return NULL;
+    if (s == end) return nullptr;
     struct bench_shape shape = {.ops = OPS_MIN + o->ops, .keys = 1 + o->keys, .info_ppm = o->info_ppm};
     if (shape.keys > shape.ops / s->ops_per_key) shape.keys = shape.ops / s->ops_per_key;
     shape.clients = (o->clients < s->clients_max ? o->clients + 1 : s->clients_max) / 2 * 2; /* some work in pairs */

@@ -92,7 +92,7 @@ static struct entries *entries_of(const struct history *h) {
 }
 
 static const struct entry *sender_of(const struct entries *e, const struct entry *x) {
-    const struct entry *sender = NULL;
+    const struct entry *sender = nullptr;
     for (uint32_t i = 0; i < e->count; i++) {
         const struct entry *s = &e->all[i];
         if (s->sent && same_message(s, x) && (!sender || e->h->status[s->op] != OP_FAIL)) sender = s;
@@ -182,7 +182,7 @@ static const struct entry *same_before(const struct entries *e, uint32_t at) {
         if (y->op != x->op && !succeeded(e, y) && (!y->sent || e->h->status[y->op] == OP_FAIL)) continue;
         if (y->sent == x->sent && y->key == x->key && e->h->process[y->op] == e->h->process[x->op]) return y;
     }
-    return NULL;
+    return nullptr;
 }
 
 static uint32_t judge_sends(const struct entry *from, const struct entry *to) {
@@ -196,7 +196,7 @@ static uint32_t judge_cycles(const struct entries *e) {
     bool leads[2 * OPS_MAX][2 * OPS_MAX] = {{false}};
     assert(count <= 2 * OPS_MAX);
     for (uint32_t i = 0; i < e->count; i++) {
-        const struct entry *x = &e->all[i], *s = x->sent || !succeeded(e, x) ? NULL : sender_of(e, x);
+        const struct entry *x = &e->all[i], *s = x->sent || !succeeded(e, x) ? nullptr : sender_of(e, x);
         if (s && s->op != x->op && e->h->status[s->op] != OP_FAIL) leads[s->op][x->op] = true;
     }
     for (uint32_t by = 0; by < count; by++)

@@ -58,9 +58,9 @@ static void add(struct history *h, char *text, uint64_t *now_ns) {
 
 static struct history *history_of_row(const struct row *row) {
     struct history *h = history_new();
-    char *text = xstrdup(row->operations), *rest = NULL;
+    char *text = xstrdup(row->operations), *rest = nullptr;
     uint64_t now_ns = 100;
-    for (char *op = strtok_r(text, "|", &rest); op; op = strtok_r(NULL, "|", &rest)) add(h, op, &now_ns);
+    for (char *op = strtok_r(text, "|", &rest); op; op = strtok_r(nullptr, "|", &rest)) add(h, op, &now_ns);
     free(text);
     return h;
 }
@@ -80,26 +80,26 @@ static void expect(const struct row *row, const struct check_options *o) {
 
 static void values_decide_between_checks_with_the_same_operations(void **state) {
     static const struct row rows[] = {
-        {"add 1|add 2|read -> [1,2]", "set-full", VERDICT_VALID, NULL},
-        {"add \"a\"|read -> [\"a\"]", "set-full", VERDICT_VALID, NULL},
-        {"add 1|add 2|read -> 3", "counter", VERDICT_VALID, NULL},
-        {"write 1|add 2|read -> 3", "kv", VERDICT_VALID, NULL},
-        {"broadcast 1|read -> [1]", "broadcast", VERDICT_VALID, NULL},
-        {"read -> [[0,10],[1,10]]|read -> [[0,7],[1,13]]", "bank", VERDICT_VALID, NULL},
-        {"txn [[\"r\",1,null]] -> [[\"r\",1,null]]", "list-append", VERDICT_VALID, NULL},
+        {"add 1|add 2|read -> [1,2]", "set-full", VERDICT_VALID, nullptr},
+        {"add \"a\"|read -> [\"a\"]", "set-full", VERDICT_VALID, nullptr},
+        {"add 1|add 2|read -> 3", "counter", VERDICT_VALID, nullptr},
+        {"write 1|add 2|read -> 3", "kv", VERDICT_VALID, nullptr},
+        {"broadcast 1|read -> [1]", "broadcast", VERDICT_VALID, nullptr},
+        {"read -> [[0,10],[1,10]]|read -> [[0,7],[1,13]]", "bank", VERDICT_VALID, nullptr},
+        {"txn [[\"r\",1,null]] -> [[\"r\",1,null]]", "list-append", VERDICT_VALID, nullptr},
         {"txn [[\"w\",1,2]] -> [[\"w\",1,2]]|txn [[\"r\",1,null]] -> [[\"r\",1,2]]", "rw-register", VERDICT_VALID,
-         NULL},
-        {"transfer 3|read -> [[0,10],[1,10]]|read -> [[0,7],[1,13]]", "bank", VERDICT_VALID, NULL},
+         nullptr},
+        {"transfer 3|read -> [[0,10],[1,10]]|read -> [[0,7],[1,13]]", "bank", VERDICT_VALID, nullptr},
         {"txn [[\"send\",1,2]] -> [[\"send\",1,[0,2]]]|txn [[\"poll\"]] -> [[\"poll\",[[1,[[0,2]]]]]]", "log",
-         VERDICT_VALID, NULL},
+         VERDICT_VALID, nullptr},
         {"a put 1 -> 2|a remove -> 3|watch 1 -> [3,[[2,\"a\",1],[3,\"a\",null]]]|list -> [3,[]]", "watch",
-         VERDICT_VALID, NULL},
-        {"a grant 3000 -> [3000,2]|a revoke|a read -> 0", "leases", VERDICT_VALID, NULL},
-        {"enqueue 7|dequeue 30000 -> [7,\"r1\",1]|ack \"r1\"", "tasks", VERDICT_VALID, NULL},
-        {"acquire -> 3|use 3|release", "fencing", VERDICT_VALID, NULL},
-        {"insert [7,[1,null]]|insert [7,[null,2]] fail", "write-skew", VERDICT_VALID, NULL},
+         VERDICT_VALID, nullptr},
+        {"a grant 3000 -> [3000,2]|a revoke|a read -> 0", "leases", VERDICT_VALID, nullptr},
+        {"enqueue 7|dequeue 30000 -> [7,\"r1\",1]|ack \"r1\"", "tasks", VERDICT_VALID, nullptr},
+        {"acquire -> 3|use 3|release", "fencing", VERDICT_VALID, nullptr},
+        {"insert [7,[1,null]]|insert [7,[null,2]] fail", "write-skew", VERDICT_VALID, nullptr},
     };
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) expect(&rows[i], NULL);
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) expect(&rows[i], nullptr);
 }
 
 static void another_plausible_reading_makes_it_unknown(void **state) {
@@ -128,41 +128,42 @@ static void another_plausible_reading_makes_it_unknown(void **state) {
          "use --model causal-reverse, or rename the writes to add"},
         {"write 1|read 1 -> [1,[\"b\",\"a\"]]", "register", VERDICT_UNKNOWN, "(--model sequential-writes)"},
     };
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) expect(&rows[i], NULL);
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) expect(&rows[i], nullptr);
 }
 
 static void a_violation_stays_one(void **state) {
     static const struct row rows[] = {
-        {"write 1|write 2|read -> 1", "register", VERDICT_INVALID, NULL},
-        {"write 1|read -> 0", "register", VERDICT_INVALID, NULL},
-        {"write 1|read -> null", "register", VERDICT_INVALID, NULL},
-        {"read -> 0|write 1|read -> 0", "register", VERDICT_INVALID, NULL},
-        {"write 5 fail|read -> 5|write 1", "register", VERDICT_INVALID, NULL},
-        {"write 5 fail|&read -> 5|write 1", "register", VERDICT_INVALID, NULL},
-        {"read -> null|read -> 5|write 1", "register", VERDICT_INVALID, NULL},
-        {"x read -> 1|x write 3|y read -> 2|y write 3|y read -> 2", "register", VERDICT_INVALID, NULL},
-        {"txn [] -> [[\"r\",1,3],[\"r\",1,4]]", "rw-register", VERDICT_INVALID, NULL},
-        {"txn [[\"append\",1,3]] -> [[\"append\",1,3]]|txn [] -> [[\"r\",1,[]]]", "list-append", VERDICT_INVALID, NULL},
-        {"txn [[\"w\",1,3]] -> [[\"w\",1,3]]|txn [] -> [[\"r\",1,null]]", "rw-register", VERDICT_INVALID, NULL},
-        {"append 3|read -> []", "append", VERDICT_INVALID, NULL},
-        {"enqueue 3|dequeue -> 4", "queue", VERDICT_INVALID, NULL},
-        {"add 1|read -> [1]|add 2|read -> [2]", "set-full", VERDICT_INVALID, NULL},
-        {"add 1|add 2|read -> 2", "counter", VERDICT_INVALID, NULL},
-        {"acquire|acquire", "mutex", VERDICT_INVALID, NULL},
-        {"acquire -> 4|acquire -> 3", "mutex", VERDICT_INVALID, NULL},
-        {"transfer 3|read -> [[0,10],[1,10]]|read -> [[0,7],[1,10]]", "bank", VERDICT_INVALID, NULL},
+        {"write 1|write 2|read -> 1", "register", VERDICT_INVALID, nullptr},
+        {"write 1|read -> 0", "register", VERDICT_INVALID, nullptr},
+        {"write 1|read -> null", "register", VERDICT_INVALID, nullptr},
+        {"read -> 0|write 1|read -> 0", "register", VERDICT_INVALID, nullptr},
+        {"write 5 fail|read -> 5|write 1", "register", VERDICT_INVALID, nullptr},
+        {"write 5 fail|&read -> 5|write 1", "register", VERDICT_INVALID, nullptr},
+        {"read -> null|read -> 5|write 1", "register", VERDICT_INVALID, nullptr},
+        {"x read -> 1|x write 3|y read -> 2|y write 3|y read -> 2", "register", VERDICT_INVALID, nullptr},
+        {"txn [] -> [[\"r\",1,3],[\"r\",1,4]]", "rw-register", VERDICT_INVALID, nullptr},
+        {"txn [[\"append\",1,3]] -> [[\"append\",1,3]]|txn [] -> [[\"r\",1,[]]]", "list-append", VERDICT_INVALID,
+         nullptr},
+        {"txn [[\"w\",1,3]] -> [[\"w\",1,3]]|txn [] -> [[\"r\",1,null]]", "rw-register", VERDICT_INVALID, nullptr},
+        {"append 3|read -> []", "append", VERDICT_INVALID, nullptr},
+        {"enqueue 3|dequeue -> 4", "queue", VERDICT_INVALID, nullptr},
+        {"add 1|read -> [1]|add 2|read -> [2]", "set-full", VERDICT_INVALID, nullptr},
+        {"add 1|add 2|read -> 2", "counter", VERDICT_INVALID, nullptr},
+        {"acquire|acquire", "mutex", VERDICT_INVALID, nullptr},
+        {"acquire -> 4|acquire -> 3", "mutex", VERDICT_INVALID, nullptr},
+        {"transfer 3|read -> [[0,10],[1,10]]|read -> [[0,7],[1,10]]", "bank", VERDICT_INVALID, nullptr},
     };
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) expect(&rows[i], NULL);
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) expect(&rows[i], nullptr);
 }
 
 /* A sum that lies between the bounds, but that no set of the adds comes to. */
 static void a_final_read_of_a_counter_is_checked_exactly(void **state) {
     const struct row row = {"add 2|&add 3|&read -> 4", "counter", VERDICT_UNKNOWN, "no read started after"};
-    expect(&row, NULL);
+    expect(&row, nullptr);
     struct history *h = history_of_row(&row);
     h->final_phase[2] = 1;
     struct check_result r;
-    check_chosen(checker_find("counter"), h, NULL, &r);
+    check_chosen(checker_find("counter"), h, nullptr, &r);
     assert_int_equal(r.verdict, VERDICT_INVALID);
     assert_non_null(strstr(r.detail, "returned 4, but the sum of the adds is 0 or 2 to 3 or 5"));
     check_result_free(&r);
@@ -204,7 +205,7 @@ static void no_second_holder_is_excused(void **state) {
         prng_seed(&p, seed, 12);
         struct history *h = history_new();
         uint16_t f[] = {history_function(h, "acquire"), history_function(h, "release")};
-        uint32_t open[3] = {UINT32_MAX, UINT32_MAX, UINT32_MAX}, begun[3] = {0};
+        uint32_t open[3] = {UINT32_MAX, UINT32_MAX, UINT32_MAX}, begun[3] = {};
         for (uint64_t now_ns = 1; now_ns < 20; now_ns++) {
             uint32_t process = (uint32_t)prng_below(&p, 3);
             if (open[process] != UINT32_MAX) {
@@ -216,8 +217,8 @@ static void no_second_holder_is_excused(void **state) {
             }
         }
         struct check_result strict, chosen;
-        checker_check(checker_find("mutex"), h, NULL, &strict);
-        check_chosen(checker_find("mutex"), h, NULL, &chosen);
+        checker_check(checker_find("mutex"), h, nullptr, &strict);
+        check_chosen(checker_find("mutex"), h, nullptr, &chosen);
         if (chosen.verdict != strict.verdict) {
             print_history(h);
             fail_msg("seed %u: %s: %s", seed, verdict_name(chosen.verdict), chosen.detail);
@@ -232,10 +233,10 @@ static void no_second_holder_is_excused(void **state) {
 
 /* The counterexample of the first reading is still shown. */
 static void a_doubt_keeps_the_counterexample(void **state) {
-    const struct row row = {"read -> 0|write 3", "register", VERDICT_UNKNOWN, NULL};
+    const struct row row = {"read -> 0|write 3", "register", VERDICT_UNKNOWN, nullptr};
     struct history *h = history_of_row(&row);
     struct check_result r;
-    check_chosen(checker_find("register"), h, NULL, &r);
+    check_chosen(checker_find("register"), h, nullptr, &r);
     assert_int_equal(r.ops_count, 1);
     assert_non_null(strstr(r.explanation, "With --model register:"));
     check_result_free(&r);
@@ -258,13 +259,13 @@ static struct history *counter_with_stale_read(uint32_t adds, uint32_t stale) {
 static void a_long_counter_history_shows_the_missed_adds(void **state) {
     struct history *h = counter_with_stale_read(300, 2);
     struct check_result r;
-    check_counter(h, NULL, &r);
+    check_counter(h, nullptr, &r);
     assert_int_equal(r.verdict, VERDICT_INVALID);
     assert_int_equal(r.ops_count, 3);
     check_result_free(&r);
     history_free(h);
     h = counter_with_stale_read(300, 200);
-    check_counter(h, NULL, &r);
+    check_counter(h, nullptr, &r);
     assert_non_null(strstr(r.explanation, "and more than 32 adds"));
     check_result_free(&r);
     history_free(h);
@@ -273,7 +274,7 @@ static void a_long_counter_history_shows_the_missed_adds(void **state) {
 static void a_large_history_names_the_rivals_that_it_skips(void **state) {
     struct history *h = counter_with_stale_read(3000, 0);
     struct check_result r;
-    check_chosen(checker_find("counter"), h, NULL, &r);
+    check_chosen(checker_find("counter"), h, nullptr, &r);
     assert_int_equal(r.verdict, VERDICT_VALID);
     assert_non_null(strstr(r.detail, "too large to compare with --model kv"));
     check_result_free(&r);
@@ -293,5 +294,5 @@ int main(void) {
         cmocka_unit_test(a_large_history_names_the_rivals_that_it_skips),
     };
     checks_use_work_clock(true);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

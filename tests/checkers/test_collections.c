@@ -41,7 +41,7 @@ static bool nothing_succeeded(const struct history *h) {
 
 static void expect_as_oracle(const struct history *h, enum object_kind kind, uint32_t seed, uint32_t *valid,
                              uint32_t *invalid) {
-    struct check_result r = run_check(checks[kind], h, NULL);
+    struct check_result r = run_check(checks[kind], h, nullptr);
     bool holds = oracle_collection(h, kind), evident = true;
     if (r.verdict == VERDICT_INVALID) {
         struct history *part = history_of(h, r.ops, r.ops_count);
@@ -118,7 +118,7 @@ struct line {
 static struct history *written(const struct line *lines, uint32_t count) {
     struct history *h = history_new();
     for (uint32_t i = 0; i < count; i++)
-        add_op(h, i, lines[i].begin, lines[i].end, history_function(h, lines[i].f), NULL, lines[i].value,
+        add_op(h, i, lines[i].begin, lines[i].end, history_function(h, lines[i].f), nullptr, lines[i].value,
                lines[i].status, lines[i].status == OP_OK ? lines[i].value : NIL);
     return h;
 }
@@ -216,7 +216,7 @@ static void expect_said(check_function *check, const struct said *said, uint32_t
         if (text && isdigit((unsigned char)*text)) answer = I(atoi(text));
         if (text && !isdigit((unsigned char)*text))
             answer = (struct value){.kind = VALUE_STRING, .string = history_intern(h, text)};
-        add_op(h, i, 10 * (uint64_t)i, 10 * (uint64_t)i + 5, history_function(h, said[i].f), NULL,
+        add_op(h, i, 10 * (uint64_t)i, 10 * (uint64_t)i + 5, history_function(h, said[i].f), nullptr,
                said[i].element ? I(said[i].element) : NIL, OP_OK, answer);
     }
     expect_result(check, h, verdict, words, 0);
@@ -247,28 +247,29 @@ static void test_what_ended_with_false_did_nothing(void **state) {
 
 static void test_a_word_for_an_element_is_no_element(void **state) {
     const char *doubt = "operation 2 (dequeue) returned \"empty\", which may mean that it had no effect";
-    SAID(check_fifo, VERDICT_UNKNOWN, doubt, {"enqueue", 1, NULL}, {"dequeue", 0, "1"}, {"dequeue", 0, "empty"});
-    SAID(check_total_queue, VERDICT_UNKNOWN, doubt, {"enqueue", 1, NULL}, {"dequeue", 0, "1"}, {"dequeue", 0, "empty"});
-    SAID(check_fifo, VERDICT_INVALID, "dequeued 2 times", {"enqueue", 1, NULL}, {"dequeue", 0, "1"},
+    SAID(check_fifo, VERDICT_UNKNOWN, doubt, {"enqueue", 1, nullptr}, {"dequeue", 0, "1"}, {"dequeue", 0, "empty"});
+    SAID(check_total_queue, VERDICT_UNKNOWN, doubt, {"enqueue", 1, nullptr}, {"dequeue", 0, "1"},
+         {"dequeue", 0, "empty"});
+    SAID(check_fifo, VERDICT_INVALID, "dequeued 2 times", {"enqueue", 1, nullptr}, {"dequeue", 0, "1"},
          {"dequeue", 0, "empty"}, {"dequeue", 0, "1"});
-    SAID(check_stack, VERDICT_UNKNOWN, "(pop) returned", {"push", 1, NULL}, {"pop", 0, "1"}, {"pop", 0, "empty"});
+    SAID(check_stack, VERDICT_UNKNOWN, "(pop) returned", {"push", 1, nullptr}, {"pop", 0, "1"}, {"pop", 0, "empty"});
     SAID(check_unique_ids, VERDICT_UNKNOWN, "returned \"timeout\"", {"generate", 0, "1"}, {"generate", 0, "timeout"},
          {"generate", 0, "timeout"});
 }
 
 static void test_a_drain_may_end_with_a_word(void **state) {
-    SAID(check_total_queue, VERDICT_VALID, "", {"enqueue", 1, NULL}, {"dequeue", 0, "1"}, {"drain", 0, "exhausted"});
-    SAID(check_total_queue, VERDICT_UNKNOWN, "1 missing", {"enqueue", 1, NULL}, {"drain", 0, "exhausted"});
-    SAID(check_total_queue, VERDICT_INVALID, "never enqueued, but dequeued: element 2", {"enqueue", 1, NULL},
+    SAID(check_total_queue, VERDICT_VALID, "", {"enqueue", 1, nullptr}, {"dequeue", 0, "1"}, {"drain", 0, "exhausted"});
+    SAID(check_total_queue, VERDICT_UNKNOWN, "1 missing", {"enqueue", 1, nullptr}, {"drain", 0, "exhausted"});
+    SAID(check_total_queue, VERDICT_INVALID, "never enqueued, but dequeued: element 2", {"enqueue", 1, nullptr},
          {"dequeue", 0, "2"}, {"drain", 0, "exhausted"});
 }
 
 static void test_an_acquire_with_another_answer_than_the_first_is_in_doubt(void **state) {
     const char *doubt = "which may mean that it had no effect; if so, record it as `fail`";
-    SAID(check_mutex, VERDICT_UNKNOWN, doubt, {"acquire", 0, "OK"}, {"acquire", 0, NULL}, {"release", 0, NULL});
+    SAID(check_mutex, VERDICT_UNKNOWN, doubt, {"acquire", 0, "OK"}, {"acquire", 0, nullptr}, {"release", 0, nullptr});
     SAID(check_mutex, VERDICT_UNKNOWN, doubt, {"acquire", 0, "true"}, {"acquire", 0, "busy"});
-    SAID(check_mutex, VERDICT_VALID, "", {"acquire", 0, "true"}, {"release", 0, NULL}, {"acquire", 0, "busy"});
-    SAID(check_mutex, VERDICT_INVALID, "but the lock was held", {"acquire", 0, "OK"}, {"acquire", 0, NULL},
+    SAID(check_mutex, VERDICT_VALID, "", {"acquire", 0, "true"}, {"release", 0, nullptr}, {"acquire", 0, "busy"});
+    SAID(check_mutex, VERDICT_INVALID, "but the lock was held", {"acquire", 0, "OK"}, {"acquire", 0, nullptr},
          {"acquire", 0, "OK"});
     SAID(check_mutex, VERDICT_INVALID, "but the lock was held", {"acquire", 0, "3f2a"}, {"acquire", 0, "77c0"});
 }
@@ -279,18 +280,18 @@ struct history_lines {
 };
 
 static void add(struct history_lines *l, uint64_t begin, uint64_t end, int64_t x, enum op_status status) {
-    add_op(l->h, l->process++, begin, end, OP_ADD, NULL, I(x), status, NIL);
+    add_op(l->h, l->process++, begin, end, OP_ADD, nullptr, I(x), status, NIL);
 }
 
 static void read_digits(struct history_lines *l, uint64_t begin, uint64_t end, const char *digits) {
     struct value list[16];
     uint32_t count = 0;
     for (; digits[count]; count++) list[count] = I(digits[count] - '0');
-    add_op(l->h, l->process++, begin, end, OP_READ, NULL, NIL, OP_OK, history_list(l->h, list, count));
+    add_op(l->h, l->process++, begin, end, OP_READ, nullptr, NIL, OP_OK, history_list(l->h, list, count));
 }
 
 static void expect_set(check_function *check, struct history_lines *l, enum verdict verdict, const char *words) {
-    struct check_result r = run_check(check, l->h, NULL);
+    struct check_result r = run_check(check, l->h, nullptr);
     if (r.verdict != verdict || !strstr(r.detail, words))
         fail_msg("%s: %s: %s, not %s: %s", r.name, verdict_name(r.verdict), r.detail, verdict_name(verdict), words);
     check_result_free(&r);
@@ -347,7 +348,7 @@ static void test_set_full_follows_each_element(void **state) {
 }
 
 static void add_pair(struct history_lines *l, uint64_t begin, uint64_t end, int64_t a, int64_t b) {
-    add_op(l->h, l->process++, begin, end, OP_ADD, NULL, history_pair(l->h, I(a), I(b)), OP_OK, NIL);
+    add_op(l->h, l->process++, begin, end, OP_ADD, nullptr, history_pair(l->h, I(a), I(b)), OP_OK, NIL);
 }
 
 static void read_pairs(struct history_lines *l, uint64_t begin, uint64_t end, const char *digits) {
@@ -355,7 +356,7 @@ static void read_pairs(struct history_lines *l, uint64_t begin, uint64_t end, co
     uint32_t count = 0;
     for (; digits[2 * count]; count++)
         list[count] = history_pair(l->h, I(digits[2 * count] - '0'), I(digits[2 * count + 1] - '0'));
-    add_op(l->h, l->process++, begin, end, OP_READ, NULL, NIL, OP_OK, history_list(l->h, list, count));
+    add_op(l->h, l->process++, begin, end, OP_READ, nullptr, NIL, OP_OK, history_list(l->h, list, count));
 }
 
 static void test_elements_of_a_set_may_be_lists(void **state) {
@@ -416,7 +417,7 @@ static void test_set_full_agrees_with_its_definition(void **state) {
         shape.wrong_ppm = prng_below(&p, 2) ? 0 : 100000;
         shape.info_ppm = prng_below(&p, 2) ? 0 : 100000;
         struct history *h = collection_random(&p, &shape);
-        struct check_result r = run_check(check_set_full, h, NULL);
+        struct check_result r = run_check(check_set_full, h, nullptr);
         if (!nothing_succeeded(h) && r.verdict != set_full_by_hand(h, 16)) {
             print_history(h);
             fail_msg("seed %u: %s: %s", seed, verdict_name(r.verdict), r.detail);
@@ -469,5 +470,5 @@ int main(void) {
         cmocka_unit_test(test_locks_agree_with_the_oracle),
     };
     checks_use_work_clock(true);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

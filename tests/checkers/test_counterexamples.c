@@ -143,7 +143,7 @@ static void expect_needed(const struct subject *s, const struct history *h, uint
 /* Returns whether the history is invalid. */
 static bool expect_minimal(const struct subject *s, const struct history *h) {
     struct check_result r;
-    s->check(s->what, h, NULL, &r);
+    s->check(s->what, h, nullptr, &r);
     bool invalid = r.verdict == VERDICT_INVALID;
     if (invalid) {
         struct history *least = history_of(h, r.ops, r.ops_count);
@@ -375,7 +375,7 @@ static uint32_t try_by_hand(const char *check, const char *begin, void (*add)(st
     uint32_t invalid = 0;
     prng_seed(&p, first_seed() + seed, 3);
     for (uint32_t i = 0; i < rounds(2000); i++) {
-        struct buffer text = {0};
+        struct buffer text = {};
         buffer_printf(&text, "%s", begin);
         for (uint64_t left = 1 + prng_below(&p, 5); left > 0; left--) {
             buffer_printf(&text, "; %s", prng_chance(&p, 100000) ? "!" : prng_chance(&p, 100000) ? "?" : "");
@@ -423,7 +423,7 @@ static struct history *stale_history(void) {
 static void a_picture_shows_the_longest_order_and_what_is_left(void **state) {
     struct history *h = stale_history();
     struct check_result r;
-    check_linearizable(h, model_find("register"), NULL, &r);
+    check_linearizable(h, model_find("register"), nullptr, &r);
     assert_int_equal(r.verdict, VERDICT_INVALID);
     assert_int_equal(r.ops_count, 3);
     const struct picture *p = r.picture;
@@ -457,7 +457,7 @@ static void a_picture_of_what_rests_on_others_is_left_out(void **state) {
     }
     add_op(h, 1, 10000, 10001, OP_READ, "x", NIL, OP_OK, history_list(h, items, read));
     struct check_result r;
-    check_append(h, NULL, &r);
+    check_append(h, nullptr, &r);
     assert_int_equal(r.verdict, VERDICT_INVALID);
     assert_int_equal(r.ops_count, 2);
     assert_non_null(strstr(r.explanation, "100"));
@@ -474,7 +474,7 @@ static void a_picture_shows_each_order_that_gets_as_far(void **state) {
     add_op(h, 2, 30, 40, OP_READ, "x", NIL, OP_OK, I(1));
     add_op(h, 3, 30, 40, OP_READ, "x", NIL, OP_OK, I(2));
     struct check_result r;
-    check_linearizable(h, model_find("register"), NULL, &r);
+    check_linearizable(h, model_find("register"), nullptr, &r);
     assert_int_equal(r.verdict, VERDICT_INVALID);
     assert_non_null(r.picture);
     assert_int_equal(r.picture->orders_count, 2);
@@ -489,7 +489,7 @@ static void a_picture_shows_each_order_that_gets_as_far(void **state) {
 static void a_cycle_of_transactions_has_its_edges(void **state) {
     struct history *h = transactions_by_hand("ax1; ay1; rx1 ry; rx ry1", TRANSACTIONS_LIST_APPEND);
     struct check_result r;
-    check_transactions(h, TRANSACTIONS_LIST_APPEND, "serializable", NULL, &r);
+    check_transactions(h, TRANSACTIONS_LIST_APPEND, "serializable", nullptr, &r);
     assert_int_equal(r.verdict, VERDICT_INVALID);
     assert_non_null(r.picture);
     assert_int_equal(r.picture->edges_count, 4);
@@ -517,7 +517,7 @@ static void the_explanation_describes_the_violation(void **state) {
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct history *h = transactions_by_hand(cases[i].history, cases[i].workload);
         struct check_result r;
-        check_transactions(h, cases[i].workload, "serializable", NULL, &r);
+        check_transactions(h, cases[i].workload, "serializable", nullptr, &r);
         assert_int_equal(r.verdict, VERDICT_INVALID);
         assert_int_equal(r.ops_count, 2);
         assert_non_null(strstr(r.detail, cases[i].wrong));
@@ -547,7 +547,7 @@ static void a_cas_from_a_value_that_nothing_shows_is_explained(void **state) {
     add_op(h, 2, 50, 80, OP_CAS, "x", PAIR(2, 3), OP_OK, NIL);
     add_op(h, 3, 55, 90, OP_CAS, "x", PAIR(2, 4), OP_OK, NIL);
     struct check_result r;
-    check_linearizable(h, model_find("cas-register"), NULL, &r);
+    check_linearizable(h, model_find("cas-register"), nullptr, &r);
     assert_int_equal(r.verdict, VERDICT_INVALID);
     assert_non_null(r.explanation);
     assert_true(strlen(r.detail) > 0);
@@ -574,5 +574,5 @@ int main(void) {
         cmocka_unit_test(a_cas_from_a_value_that_nothing_shows_is_explained),
     };
     checks_stop_clock(); /* some trials of the queue in Lua come close to their time limit */
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

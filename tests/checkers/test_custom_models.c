@@ -131,5 +131,5 @@ int main(void) {
         cmocka_unit_test(agrees_with_the_oracle),
         cmocka_unit_test(a_model_that_fails_has_refused_nothing),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -42,7 +42,7 @@ static void stop_at_each_step(const struct trial *t, uint64_t seed) {
     if (stopped || (whole == VERDICT_UNKNOWN && !t->chooses)) return; /* too hard, or malformed */
     stopped = true;
     for (uint32_t ticks = 0; stopped && ticks < TICKS_MAX; ticks += 1 + ticks / 16) {
-        enum verdict brief = verdict_within(t, ticks, true, &stopped), full = verdict_within(t, ticks, false, NULL);
+        enum verdict brief = verdict_within(t, ticks, true, &stopped), full = verdict_within(t, ticks, false, nullptr);
         proved |= brief == VERDICT_INVALID && !t->chooses;
         bool is_wrong = (brief != VERDICT_UNKNOWN && brief != whole) || (full != VERDICT_UNKNOWN && full != whole);
         if (is_wrong || (proved && (brief != VERDICT_INVALID || full != VERDICT_INVALID)))
@@ -62,21 +62,21 @@ static struct history *random_history(const struct checker *c, struct prng *p) {
     o.info_ppm = prng_below(p, 2) ? 0 : 20000;
     o.lies_ppm = prng_below(p, 2) ? 0 : 2000000 / o.ops;
     o.lists = strstr(c->name, "list") || strstr(c->name, "append") || strstr(c->name, "set");
-    o.sums = strstr(c->name, "counter") != NULL;
+    o.sums = strstr(c->name, "counter") != nullptr;
     o.write_once = strcmp(c->name, "long-fork") == 0;
     if (o.write_once) o.keys = o.ops;
     return hostile_history(&o);
 }
 
 static void a_stopped_check_gives_its_verdict_or_none(void **state) {
-    static const char *const consistencies[] = {NULL, "snapshot-isolation", "serializable", "sequential", "causal"};
+    static const char *const consistencies[] = {nullptr, "snapshot-isolation", "serializable", "sequential", "causal"};
     size_t count;
     const struct checker *all = checkers_all(&count);
     for (uint64_t seed = first_seed(); seed < first_seed() + rounds(100); seed++) {
         for (const struct checker *c = all; c < all + count; c++) {
             struct prng p;
             prng_seed(&p, seed, hash_bytes(bytes_str(c->name), 0));
-            struct trial t = {c, c->takes_consistency ? consistencies[seed % 5] : NULL, random_history(c, &p)};
+            struct trial t = {c, c->takes_consistency ? consistencies[seed % 5] : nullptr, random_history(c, &p)};
             stop_at_each_step(&t, seed);
             history_free(t.h);
         }
@@ -85,14 +85,14 @@ static void a_stopped_check_gives_its_verdict_or_none(void **state) {
 
 /* The tokens fall, which `mutex` allows. The file suggests `fenced-mutex` too, which must get its say. */
 static void a_stopped_rival_has_not_agreed(void **state) {
-    struct trial t = {checker_find("mutex"), NULL, history_new(), true};
+    struct trial t = {checker_find("mutex"), nullptr, history_new(), true};
     for (uint32_t i = 0; i < 2; i++) {
         add_op(t.h, 0, 10 * i, 10 * i + 1, history_function(t.h, "acquire"), "x", VALUE_OF_NIL, OP_OK,
                VALUE_OF_INT(9 - (int64_t)i));
         add_op(t.h, 0, 10 * i + 2, 10 * i + 3, history_function(t.h, "release"), "x", VALUE_OF_NIL, OP_OK,
                VALUE_OF_NIL);
     }
-    assert_int_equal(verdict_within(&t, UNLIMITED, true, NULL), VERDICT_UNKNOWN);
+    assert_int_equal(verdict_within(&t, UNLIMITED, true, nullptr), VERDICT_UNKNOWN);
     stop_at_each_step(&t, 0);
     history_free(t.h);
 }
@@ -105,7 +105,8 @@ static void an_anomaly_counts_although_the_rest_is_unread(void **state) {
         add_op(causal.h, 0, 2 * i, 2 * i + 1, OP_READ, "x", VALUE_OF_NIL, OP_OK, i ? VALUE_OF_NIL : VALUE_OF_INT(7));
     bool stopped = true;
     for (uint32_t ticks = 0; stopped; ticks++)
-        assert_int_equal(verdict_within(&causal, ticks, true, NULL), verdict_within(&committed, ticks, true, &stopped));
+        assert_int_equal(verdict_within(&causal, ticks, true, nullptr),
+                         verdict_within(&committed, ticks, true, &stopped));
     history_free(causal.h);
 }
 
@@ -116,5 +117,5 @@ int main(void) {
         cmocka_unit_test(a_stopped_rival_has_not_agreed),
     };
     checks_stop_clock();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -73,7 +73,7 @@ static void each_rule_of_revisions_is_enforced(void **state) {
             {"0 1 ok list - 0 [0,[]]", VERDICT_UNKNOWN, "no successful updates"},
             {"0 1 ok update - [[['a','size','=',0]],[],[]] [0,1,[],[]]", VERDICT_UNKNOWN, "has a condition"},
             {"0 1 ok update - [[],[],[]] 5", VERDICT_UNKNOWN, "did not return"},
-            {NULL},
+            {},
         });
 }
 
@@ -91,12 +91,12 @@ static void only_updates_of_unknown_outcome_explain_other_changes(void **state) 
                                 {WRITE_A("info") READ_ALL(2, ""), VERDICT_INVALID, "consistent: "},
                                 {WRITE_A("info") DELETE_A READ_ALL(3, "['a',8,3,3,1]"), VERDICT_VALID, ""},
                                 {WRITE_A("info") DELETE_A READ_ALL(2, ""), VERDICT_VALID, ""},
-                                {NULL},
+                                {},
                             });
 }
 
 static bool is_valid(const struct history *h) {
-    struct check_result r = run_check(checker_find("revisions")->check, h, NULL);
+    struct check_result r = run_check(checker_find("revisions")->check, h, nullptr);
     bool valid = r.verdict == VERDICT_VALID;
     check_result_free(&r);
     return valid;
@@ -146,7 +146,7 @@ static void old_reads_return_the_value_of_their_revision(void **state) {
                                 {WRITES "4 5 fail write k 3 null; 8 9 ok write k 9 [9,6,3]", VERDICT_INVALID, ""},
                                 {WRITES "8 9 ok read k null 2", VERDICT_UNKNOWN, "no reads of old revisions"},
                                 {"0 1 ok write k 1 1", VERDICT_UNKNOWN, "each write must"},
-                                {NULL},
+                                {},
                             });
 }
 
@@ -164,7 +164,7 @@ static void a_registered_key_lives_for_its_ttl(void **state) {
                             /* Nobody saw revision 2, in which the key may have got another lease. */
                             {REGISTER "40 50 ok watch - 3 [3,[[3,'a',null]]]", VERDICT_VALID, ""},
                             {"0 10 ok register a 7 1; 40 50" GONE, VERDICT_VALID, ""},
-                            {NULL},
+                            {},
                         });
 }
 
@@ -205,7 +205,7 @@ static void a_lease_is_lost_only_if_its_holder_asked_in_time(void **state) {
             {KEPT "1600 3000 info keepalive l null null; 1700 1710 ok read l null 1", VERDICT_UNKNOWN, "in vain"},
             {KEPT "1600 3000 info keepalive l null null; 3100 3110 ok read l null 1", VERDICT_VALID, ""},
             {"0 10 ok grant l 1000 [1000,1]; 400 410 ok keepalive l null 1000", VERDICT_UNKNOWN, "no leases renewed"},
-            {NULL},
+            {},
         });
 }
 
@@ -230,5 +230,5 @@ int main(void) {
         cmocka_unit_test(a_lease_that_expires_while_harrow_is_late_is_unknown),
     };
     checks_use_work_clock(true);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -20,7 +20,7 @@
 
 static void expect(const struct history *h, check_function *check, enum verdict verdict, const char *says) {
     struct check_result r;
-    check(h, NULL, &r);
+    check(h, nullptr, &r);
     result_require_evidence(&r);
     if (r.verdict != verdict || (says && !strstr(r.detail, says))) {
         print_judged(h, &r);
@@ -159,7 +159,7 @@ static void agree_with_the_definitions(void **state) {
 }
 
 static uint32_t add_final(struct history *h, uint64_t begin, struct value result) {
-    uint32_t op = add_op(h, 9, begin, begin + 5, OP_READ, NULL, NIL, OP_OK, result);
+    uint32_t op = add_op(h, 9, begin, begin + 5, OP_READ, nullptr, NIL, OP_OK, result);
     h->final_phase[op] = 1;
     return op;
 }
@@ -174,7 +174,7 @@ static bool advises_marks(const struct history *h, bool is_from_file) {
 
 static void only_a_file_without_marks_is_advised_to_mark_reads(void **state) {
     struct history *h = history_new();
-    add_op(h, 1, 0, 10, OP_ADD, NULL, I(7), OP_OK, NIL);
+    add_op(h, 1, 0, 10, OP_ADD, nullptr, I(7), OP_OK, NIL);
     assert_true(advises_marks(h, true));
     assert_false(advises_marks(h, false));
     uint32_t read = add_final(h, 40, NIL);
@@ -186,8 +186,8 @@ static void only_a_file_without_marks_is_advised_to_mark_reads(void **state) {
 
 static void final_reads_of_a_counter_have_the_sum(void **state) {
     struct history *h = history_new();
-    add_op(h, 1, 0, 10, OP_ADD, NULL, I(7), OP_OK, NIL);
-    add_op(h, 2, 20, 30, OP_READ, NULL, NIL, OP_OK, I(0));
+    add_op(h, 1, 0, 10, OP_ADD, nullptr, I(7), OP_OK, NIL);
+    add_op(h, 2, 20, 30, OP_READ, nullptr, NIL, OP_OK, I(0));
     expect(h, check_g_counter, VERDICT_UNKNOWN, "there were no final reads");
     uint32_t read = add_final(h, 40, I(7));
     expect(h, check_g_counter, VERDICT_VALID, "1 add, 1 final read");
@@ -200,12 +200,12 @@ static void final_reads_of_a_counter_have_the_sum(void **state) {
 static void adds_of_unknown_end_may_count(void **state) {
     static const int64_t deltas[] = {17, -1, -1}, fit[] = {18, 20, 35, 36, 37}, others[] = {17, 21, 34, 38, 0};
     struct history *h = history_new();
-    add_op(h, 1, 0, 10, OP_ADD, NULL, I(20), OP_OK, NIL);
-    for (uint32_t i = 0; i < 3; i++) add_op(h, 2 + i, 20 + i, 30 + i, OP_ADD, NULL, I(deltas[i]), OP_INFO, NIL);
+    add_op(h, 1, 0, 10, OP_ADD, nullptr, I(20), OP_OK, NIL);
+    for (uint32_t i = 0; i < 3; i++) add_op(h, 2 + i, 20 + i, 30 + i, OP_ADD, nullptr, I(deltas[i]), OP_INFO, NIL);
     uint32_t read = add_final(h, 50, I(0));
     for (size_t i = 0; i < 5; i++) {
         h->result[read] = I(fit[i]);
-        expect(h, check_pn_counter, VERDICT_VALID, NULL);
+        expect(h, check_pn_counter, VERDICT_VALID, nullptr);
         h->result[read] = I(others[i]);
         expect(h, check_pn_counter, VERDICT_INVALID, "the sum of the adds is 18 to 20 or 35 to 37");
     }
@@ -215,8 +215,8 @@ static void adds_of_unknown_end_may_count(void **state) {
 /* Each sum is another: too many for the memory allowed. */
 static void many_adds_of_unknown_end_keep_the_limits(void **state) {
     struct history *h = history_new();
-    add_op(h, 0, 0, 1, OP_ADD, NULL, I(1), OP_OK, NIL);
-    for (uint32_t i = 1; i < 50; i++) add_op(h, i, 2 + i, 100 + i, OP_ADD, NULL, I(INT64_C(1) << i), OP_INFO, NIL);
+    add_op(h, 0, 0, 1, OP_ADD, nullptr, I(1), OP_OK, NIL);
+    for (uint32_t i = 1; i < 50; i++) add_op(h, i, 2 + i, 100 + i, OP_ADD, nullptr, I(INT64_C(1) << i), OP_INFO, NIL);
     add_final(h, 200, I(0));
     const struct check_options o = {.memory_bytes_max = 1 << 20, .deadline_ms = 5000};
     struct check_result r;
@@ -233,16 +233,16 @@ static void each_final_read_has_every_element(void **state) {
     struct value all = history_list(h, (const struct value[]){I(3), I(4)}, 2), one = all;
     one.size = 1;
     uint16_t broadcast = history_function(h, "broadcast");
-    add_op(h, 1, 0, 10, broadcast, NULL, I(3), OP_OK, NIL);
-    add_op(h, 1, 20, 30, broadcast, NULL, I(4), OP_OK, NIL);
-    add_op(h, 2, 40, 50, OP_READ, NULL, NIL, OP_OK, NIL);
+    add_op(h, 1, 0, 10, broadcast, nullptr, I(3), OP_OK, NIL);
+    add_op(h, 1, 20, 30, broadcast, nullptr, I(4), OP_OK, NIL);
+    add_op(h, 2, 40, 50, OP_READ, nullptr, NIL, OP_OK, NIL);
     uint32_t first = add_final(h, 60, all);
     add_final(h, 80, all);
     expect(h, check_broadcast, VERDICT_VALID, "2 elements");
     h->result[first] = one;
     expect(h, check_broadcast, VERDICT_INVALID, "acknowledged, but missing from a final read: element 4");
     h->final_phase[first] = 0;
-    expect(h, check_broadcast, VERDICT_VALID, NULL);
+    expect(h, check_broadcast, VERDICT_VALID, nullptr);
     history_free(h);
 }
 
@@ -250,16 +250,16 @@ static void stable_latencies_end_at_the_last_read_that_lacks_the_element(void **
     struct history *h = history_new();
     const uint64_t ms = NS_PER_MS;
     struct value elements[] = {I(1), I(2), I(3)};
-    for (uint32_t i = 0; i < 3; i++) add_op(h, i, 0, 10 * ms, OP_ADD, NULL, elements[i], OP_OK, NIL);
+    for (uint32_t i = 0; i < 3; i++) add_op(h, i, 0, 10 * ms, OP_ADD, nullptr, elements[i], OP_OK, NIL);
     for (uint32_t i = 1; i <= 3; i++) /* the elements are stale for 0, 20 and 50 ms */
-        add_op(h, 0, 30 * i * ms, (30 * i + 1) * ms, OP_READ, NULL, NIL, OP_OK, history_list(h, elements, i));
+        add_op(h, 0, 30 * i * ms, (30 * i + 1) * ms, OP_READ, nullptr, NIL, OP_OK, history_list(h, elements, i));
     expect(h, check_stable_latency, VERDICT_VALID, "3 elements, median 20");
     const char *const models[] = {"stable-latency:median-ms=20:max-ms=50", "stable-latency:median-ms=19",
                                   "stable-latency:max-ms=49"};
     for (size_t i = 0; i < 3; i++) {
-        struct check_options o = {0};
+        struct check_options o = {};
         struct check_result r;
-        assert_int_equal(model_options_parse(checker_find(models[i]), models[i], h, &o, NULL), 0);
+        assert_int_equal(model_options_parse(checker_find(models[i]), models[i], h, &o, nullptr), 0);
         check_stable_latency(h, &o, &r);
         assert_int_equal(r.verdict, i ? VERDICT_INVALID : VERDICT_VALID);
         check_result_free(&r);
@@ -278,5 +278,5 @@ int main(void) {
         cmocka_unit_test(stable_latencies_end_at_the_last_read_that_lacks_the_element),
     };
     checks_use_work_clock(true);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -13,7 +13,7 @@
 #include "checkers/work_clock.h"
 
 static harrow_history *example_of(const struct checker *c) {
-    struct buffer text = {0};
+    struct buffer text = {};
     harrow_history *h = harrow_history_new();
     checker_print_example(c, &text);
     if (harrow_history_import(h, text.data, text.size, "jsonl")) fail_msg("%s: %s", c->name, harrow_history_error(h));
@@ -23,7 +23,7 @@ static harrow_history *example_of(const struct checker *c) {
 
 static void expect_counted(harrow_history *h, const char *check, harrow_verdict verdict) {
     uint64_t count = UINT64_MAX;
-    harrow_result *r = harrow_check(h, check, NULL);
+    harrow_result *r = harrow_check(h, check, nullptr);
     const char *what = harrow_result_judged(r, &count);
     if (harrow_result_verdict(r) != verdict || !what || (count > 0) != (verdict == HARROW_VALID))
         fail_msg("%s judged %lu %s: %s", check, count, what ? what : "(not counted)", harrow_result_detail(r));
@@ -62,7 +62,7 @@ static void operations_that_cannot_be_wrong_are_no_evidence(void **state) {
                                            {"rw-register", "txn", "[[\"w\",1,1]]"},
                                            {"list-append", "txn", "[[\"append\",1,1]]"}};
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        struct buffer text = {0};
+        struct buffer text = {};
         harrow_history *h = harrow_history_new();
         for (int done = 0; done < 2; done++)
             buffer_printf(&text, "{\"process\":0,\"type\":\"%s\",\"f\":\"%s\",\"value\":%s}\n", done ? "ok" : "invoke",
@@ -125,18 +125,18 @@ static void expect_refusals(enum verdict verdict, const struct step *steps) {
     }
     for (size_t i = 0; i < sizeof checks / sizeof *checks; i++) {
         uint64_t count = 0;
-        harrow_result *r = harrow_check(handle, checks[i], NULL);
+        harrow_result *r = harrow_check(handle, checks[i], nullptr);
         if ((int)harrow_result_verdict(r) != (int)verdict) fail_msg("%s: %s", checks[i], harrow_result_detail(r));
         if (verdict == VERDICT_UNKNOWN)
             assert_non_null(strstr(harrow_result_detail(r), "although its key held the expected value"));
-        assert_string_equal(harrow_result_left_out(r, 0, &count, NULL), "refusals of a cas");
+        assert_string_equal(harrow_result_left_out(r, 0, &count, nullptr), "refusals of a cas");
         assert_int_equal(count, 1);
-        assert_null(harrow_result_left_out(r, 1, NULL, NULL));
+        assert_null(harrow_result_left_out(r, 1, nullptr, nullptr));
         harrow_result_free(r);
     }
     harrow_history_free(handle);
 }
-#define EXPECT(verdict, ...) expect_refusals(verdict, (const struct step[]){__VA_ARGS__, {0}})
+#define EXPECT(verdict, ...) expect_refusals(verdict, (const struct step[]){__VA_ARGS__, {}})
 
 static void a_store_that_refuses_a_matching_cas_is_not_valid(void **state) {
     const struct step write = {0, 1, 2, OP_WRITE, 1, OP_OK}, refused = {1, 10, 20, OP_CAS, 1, OP_FAIL};
@@ -166,5 +166,5 @@ int main(void) {
         cmocka_unit_test(a_refusal_that_may_be_right_is_only_left_out),
     };
     checks_use_work_clock(true);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

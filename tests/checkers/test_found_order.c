@@ -57,7 +57,7 @@ static void of_registers_it_is_a_proof(void **state) {
         shape.model = i % 2 ? "cas-register" : "register";
         shape.values = i % 3 ? 4 : 0;
         struct history *h = history_valid(&p, &shape);
-        struct found_order f = {0};
+        struct found_order f = {};
         struct error e;
         const struct check_options o = {.deadline_ms = 20000};
         if (!find_order(checker_find(shape.model), h, &o, &f, &e)) {
@@ -73,9 +73,9 @@ static void of_registers_it_is_a_proof(void **state) {
 
 static void it_is_said_where_there_is_none(void **state) {
     struct history *h = history_new();
-    struct found_order f = {0};
+    struct found_order f = {};
     struct error e;
-    const struct check_options o = {0};
+    const struct check_options o = {};
     add_op(h, 1, 0, 10, OP_WRITE, "x", VALUE_OF_INT(1), OP_OK, NIL);
     assert_false(find_order(checker_find("rw-register"), h, &o, &f, &e));
     assert_string_equal(e.text, "the check rw-register does not compute an order of the operations");
@@ -92,5 +92,5 @@ int main(void) {
         cmocka_unit_test(it_is_said_where_there_is_none),
     };
     checks_use_work_clock(true);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

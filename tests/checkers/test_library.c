@@ -22,7 +22,7 @@ static void record(harrow_history *h, uint64_t begin_ns, uint32_t process, const
 }
 
 static void expect_verdict(harrow_history *h, const char *check, harrow_verdict verdict, const char *by) {
-    harrow_result *r = harrow_check(h, check, NULL);
+    harrow_result *r = harrow_check(h, check, nullptr);
     if (!r) fail_msg("%s", harrow_history_error(h));
     assert_int_equal(harrow_result_verdict(r), verdict);
     assert_string_equal(harrow_result_check(r), by);
@@ -33,16 +33,16 @@ static void expect_verdict(harrow_history *h, const char *check, harrow_verdict 
 
 static void a_history_by_hand_is_judged(void **state) {
     harrow_history *h = harrow_history_new();
-    record(h, 10, 0, "write", "1", "ok", NULL);
-    record(h, 20, 1, "read", NULL, "ok", "1");
+    record(h, 10, 0, "write", "1", "ok", nullptr);
+    record(h, 20, 1, "read", nullptr, "ok", "1");
     assert_int_equal(harrow_history_count(h), 2);
     expect_verdict(h, "register", HARROW_VALID, "linearizable");
-    record(h, 30, 1, "cas", "[1, 2]", "ok", NULL);
-    record(h, 40, 0, "read", NULL, "ok", "1");
+    record(h, 30, 1, "cas", "[1, 2]", "ok", nullptr);
+    record(h, 40, 0, "read", nullptr, "ok", "1");
     expect_verdict(h, "cas-register", HARROW_INVALID, "linearizable");
-    expect_verdict(h, NULL, HARROW_INVALID, "linearizable");
+    expect_verdict(h, nullptr, HARROW_INVALID, "linearizable");
     expect_verdict(h, "register", HARROW_UNKNOWN, "linearizable"); /* it knows no cas */
-    harrow_result *r = harrow_check(h, NULL, NULL);
+    harrow_result *r = harrow_check(h, nullptr, nullptr);
     const uint32_t *ops;
     size_t count = harrow_result_operations(r, &ops);
     assert_true(count >= 1 && ops[count - 1] == 3);
@@ -53,11 +53,11 @@ static void a_history_by_hand_is_judged(void **state) {
 static void what_never_ended_may_have_happened(void **state) {
     harrow_history *h = harrow_history_new();
     assert_int_equal(harrow_history_invoke(h, 10, 0, "write", "x", "\"a\""), 0);
-    record(h, 20, 1, "read", NULL, "ok", "null");
-    record(h, 30, 1, "read", NULL, "ok", "\"a\"");
-    expect_verdict(h, NULL, HARROW_VALID, "linearizable");
-    record(h, 40, 1, "read", NULL, "ok", "null");
-    expect_verdict(h, NULL, HARROW_INVALID, "linearizable");
+    record(h, 20, 1, "read", nullptr, "ok", "null");
+    record(h, 30, 1, "read", nullptr, "ok", "\"a\"");
+    expect_verdict(h, nullptr, HARROW_VALID, "linearizable");
+    record(h, 40, 1, "read", nullptr, "ok", "null");
+    expect_verdict(h, nullptr, HARROW_INVALID, "linearizable");
     harrow_history_free(h);
 }
 
@@ -76,20 +76,20 @@ static void what_makes_no_sense_is_refused(void **state) {
     assert_int_equal(harrow_history_invoke(h, 10, 0, "write", "x", "1"), 0);
     assert_int_equal(harrow_history_invoke(h, 20, 0, "write", "x", "2"), -1);
     expect_error(h, "client 0 starts an operation while its operation 0 is still open");
-    assert_int_equal(harrow_history_complete(h, 5, 0, "ok", NULL), -1);
+    assert_int_equal(harrow_history_complete(h, 5, 0, "ok", nullptr), -1);
     expect_error(h, "time runs backwards: 5 after 10");
-    assert_int_equal(harrow_history_complete(h, 20, 0, "maybe", NULL), -1);
+    assert_int_equal(harrow_history_complete(h, 20, 0, "maybe", nullptr), -1);
     expect_error(h, "not \"maybe\"");
-    assert_int_equal(harrow_history_complete(h, 20, 1, "ok", NULL), -1);
+    assert_int_equal(harrow_history_complete(h, 20, 1, "ok", nullptr), -1);
     expect_error(h, "there is no open operation 1");
-    assert_int_equal(harrow_history_complete(h, 20, 0, "info", NULL), 0);
-    assert_int_equal(harrow_history_complete(h, 20, 0, "ok", NULL), -1);
-    assert_int_equal(harrow_history_invoke(h, 30, 0, "read", "x", NULL), -1);
+    assert_int_equal(harrow_history_complete(h, 20, 0, "info", nullptr), 0);
+    assert_int_equal(harrow_history_complete(h, 20, 0, "ok", nullptr), -1);
+    assert_int_equal(harrow_history_invoke(h, 30, 0, "read", "x", nullptr), -1);
     expect_error(h, "client 0 starts an operation after one with an unknown outcome");
-    assert_null(harrow_check(h, "nosuch", NULL));
+    assert_null(harrow_check(h, "nosuch", nullptr));
     expect_error(h, "there is no check \"nosuch\"");
-    assert_int_equal(harrow_history_invoke(h, 30, 1, "levitate", "x", NULL), 1);
-    assert_null(harrow_check(h, NULL, NULL));
+    assert_int_equal(harrow_history_invoke(h, 30, 1, "levitate", "x", nullptr), 1);
+    assert_null(harrow_check(h, nullptr, nullptr));
     expect_error(h, "no check supports");
     const harrow_options o = {.size = sizeof o, .consistency = "wishful"};
     assert_null(harrow_check(h, "list-append", &o));
@@ -104,13 +104,13 @@ static const char lines[] = "{\"process\":0,\"type\":\"invoke\",\"f\":\"write\",
 static void an_imported_history_can_be_extended(void **state) {
     harrow_history *h = harrow_history_new();
     assert_string_equal(harrow_history_format(h), "");
-    assert_int_equal(harrow_history_import(h, lines, sizeof lines - 1, NULL), 0);
+    assert_int_equal(harrow_history_import(h, lines, sizeof lines - 1, nullptr), 0);
     assert_string_equal(harrow_history_format(h), "jsonl");
     assert_false(harrow_history_cut_short(h));
     assert_int_equal(harrow_history_order_lost(h), 0);
     assert_int_equal(harrow_history_complete(h, 25, 1, "ok", "2"), -1); /* the file was later */
     assert_int_equal(harrow_history_complete(h, 40, 1, "ok", "2"), 0);
-    expect_verdict(h, NULL, HARROW_INVALID, "linearizable");
+    expect_verdict(h, nullptr, HARROW_INVALID, "linearizable");
     assert_int_equal(harrow_history_import(h, lines, sizeof lines - 10, "jsonl"), 0);
     assert_true(harrow_history_cut_short(h));
     assert_int_equal(harrow_history_count(h), 1);
@@ -120,23 +120,23 @@ static void an_imported_history_can_be_extended(void **state) {
 static void a_failed_import_leaves_nothing(void **state) {
     harrow_history *h = harrow_history_new();
     static const char bad[] = "{\"process\":0,\"type\":\"sideways\",\"f\":\"read\",\"time\":5}\n";
-    record(h, 10, 0, "write", "1", "ok", NULL);
-    assert_int_equal(harrow_history_import(h, bad, sizeof bad - 1, NULL), -1);
+    record(h, 10, 0, "write", "1", "ok", nullptr);
+    assert_int_equal(harrow_history_import(h, bad, sizeof bad - 1, nullptr), -1);
     expect_error(h, "history:1: ");
     assert_int_equal(harrow_history_count(h), 0);
     assert_int_equal(harrow_history_import(h, lines, sizeof lines - 1, "xml"), -1);
     expect_error(h, "there is no format \"xml\"");
-    assert_int_equal(harrow_history_import_file(h, "nosuch.jsonl", NULL), -1);
+    assert_int_equal(harrow_history_import_file(h, "nosuch.jsonl", nullptr), -1);
     expect_error(h, "nosuch.jsonl");
-    record(h, 10, 0, "write", "1", "ok", NULL);
-    expect_verdict(h, NULL, HARROW_VALID, "linearizable");
+    record(h, 10, 0, "write", "1", "ok", nullptr);
+    expect_verdict(h, nullptr, HARROW_VALID, "linearizable");
     harrow_history_free(h);
 }
 
 /* A program that was built when the options were shorter still runs, and its options count. */
 static void older_options_count(void **state) {
     harrow_history *h = harrow_history_new();
-    record(h, 10, 0, "write", "1", "ok", NULL);
+    record(h, 10, 0, "write", "1", "ok", nullptr);
     const harrow_options o = {
         .size = offsetof(harrow_options, consistency), .deadline_ms = 60000, .consistency = "not looked at"};
     harrow_result *r = harrow_check(h, "register", &o);
@@ -152,7 +152,7 @@ static void every_check_has_a_name_and_judges_an_empty_history(void **state) {
     for (; harrow_check_name(count); count++) {
         assert_true(*harrow_check_doc(count) && *harrow_check_functions(count));
         for (size_t i = 0; i < count; i++) assert_string_not_equal(harrow_check_name(i), harrow_check_name(count));
-        harrow_result *r = harrow_check(h, harrow_check_name(count), NULL);
+        harrow_result *r = harrow_check(h, harrow_check_name(count), nullptr);
         assert_non_null(r);
         assert_int_equal(harrow_result_verdict(r), HARROW_UNKNOWN);
         harrow_result_free(r);
@@ -163,26 +163,26 @@ static void every_check_has_a_name_and_judges_an_empty_history(void **state) {
     assert_string_equal(harrow_check_version(), HARROW_CHECK_VERSION);
     assert_string_equal(harrow_verdict_name(HARROW_UNKNOWN), "unknown");
     harrow_history_free(h);
-    harrow_history_free(NULL);
-    harrow_result_free(NULL);
+    harrow_history_free(nullptr);
+    harrow_result_free(nullptr);
 }
 
 /* The operations alone do not tell a counter from a set, nor the two workloads of transactions. */
 static void a_guess_looks_at_values_where_it_must(void **state) {
     harrow_history *h = harrow_history_new();
-    record(h, 10, 0, "add", "1", "ok", NULL);
-    record(h, 20, 0, "read", NULL, "ok", "1");
-    expect_verdict(h, NULL, HARROW_VALID, "counter");
+    record(h, 10, 0, "add", "1", "ok", nullptr);
+    record(h, 20, 0, "read", nullptr, "ok", "1");
+    expect_verdict(h, nullptr, HARROW_VALID, "counter");
     harrow_history_free(h);
     h = harrow_history_new();
     record(h, 10, 0, "txn", "[[\"append\", \"x\", 1]]", "ok", "[[\"append\", \"x\", 1]]");
     record(h, 20, 0, "txn", "[[\"r\", \"x\", null]]", "ok", "[[\"r\", \"x\", [1]]]");
-    expect_verdict(h, NULL, HARROW_VALID, "list-append");
+    expect_verdict(h, nullptr, HARROW_VALID, "list-append");
     harrow_history_free(h);
     h = harrow_history_new();
     record(h, 10, 0, "txn", "[[\"w\", \"x\", 1]]", "ok", "[[\"w\", \"x\", 1]]");
     record(h, 20, 0, "txn", "[[\"r\", \"x\", null]]", "ok", "[[\"r\", \"x\", 1]]");
-    expect_verdict(h, NULL, HARROW_VALID, "rw-register");
+    expect_verdict(h, nullptr, HARROW_VALID, "rw-register");
     harrow_history_free(h);
 }
 
@@ -196,14 +196,14 @@ static void expect_with_initial(harrow_history *h, const char *check, const char
 
 static void a_counterexample_is_there_as_data(void **state) {
     harrow_history *h = harrow_history_new();
-    record(h, 10, 0, "write", "1", "ok", NULL);
-    record(h, 20, 1, "write", "2", "ok", NULL);
-    record(h, 30, 2, "read", NULL, "ok", "1");
+    record(h, 10, 0, "write", "1", "ok", nullptr);
+    record(h, 20, 1, "write", "2", "ok", nullptr);
+    record(h, 30, 2, "read", nullptr, "ok", "1");
     assert_string_equal(harrow_history_describe(h, 2), "read -> 1");
     assert_null(harrow_history_describe(h, 3));
-    harrow_result *r = harrow_check(h, "register", NULL);
+    harrow_result *r = harrow_check(h, "register", nullptr);
     assert_non_null(r);
-    assert_int_equal(harrow_result_operations(r, NULL), 3);
+    assert_int_equal(harrow_result_operations(r, nullptr), 3);
     assert_int_equal(harrow_result_maybe_fewer(r), 0);
     assert_int_equal(harrow_result_orders(r), 1);
     assert_int_equal(harrow_result_order_length(r, 0), 2);
@@ -217,7 +217,7 @@ static void a_counterexample_is_there_as_data(void **state) {
     assert_string_equal(harrow_result_left_over(r, 0, 0, &left), "would return 2, not 1");
     assert_int_equal(left, 2);
     assert_null(harrow_result_left_over(r, 0, 1, &left));
-    assert_null(harrow_result_edge(r, 0, NULL, NULL, NULL));
+    assert_null(harrow_result_edge(r, 0, nullptr, nullptr, nullptr));
     harrow_result_free(r);
     harrow_history_free(h);
 }
@@ -226,8 +226,8 @@ static void an_initial_value_excuses_no_null_after_a_write(void **state) {
     static const char *const written[] = {"1", "0"};
     for (size_t i = 0; i < 2; i++) {
         harrow_history *h = harrow_history_new();
-        record(h, 10, 0, "write", written[i], "ok", NULL);
-        record(h, 20, 1, "read", NULL, "ok", NULL);
+        record(h, 10, 0, "write", written[i], "ok", nullptr);
+        record(h, 20, 1, "read", nullptr, "ok", nullptr);
         expect_with_initial(h, "register", "0", HARROW_INVALID);
         harrow_history_free(h);
     }
@@ -238,8 +238,8 @@ static void fields_can_be_mapped_and_a_missing_one_leaves_no_verdict(void **stat
         "{\"process\":0,\"type\":\"ok\",\"f\":\"write\",\"in\":{\"v\":1},\"start\":1,\"end\":2}\n"
         "{\"process\":1,\"type\":\"ok\",\"f\":\"read\",\"value\":null,\"start\":3,\"end\":4}\n";
     harrow_history *h = harrow_history_new();
-    assert_int_equal(harrow_history_import(h, text, strlen(text), NULL), 0);
-    harrow_result *r = harrow_check(h, "register", NULL);
+    assert_int_equal(harrow_history_import(h, text, strlen(text), nullptr), 0);
+    harrow_result *r = harrow_check(h, "register", nullptr);
     assert_int_equal(harrow_result_verdict(r), HARROW_UNKNOWN);
     assert_non_null(strstr(harrow_result_detail(r), "--field write.value=in.v"));
     harrow_result_free(r);
@@ -247,11 +247,11 @@ static void fields_can_be_mapped_and_a_missing_one_leaves_no_verdict(void **stat
     assert_int_equal(harrow_history_field(h, "colour=in.v"), -1);
     expect_error(h, "--field colour=in.v: write NAME=FIELD");
     assert_int_equal(harrow_history_field(h, "write.value=in.v"), 0);
-    assert_int_equal(harrow_history_import(h, text, strlen(text), NULL), 0);
-    expect_with_initial(h, "register", NULL, HARROW_INVALID);
-    assert_int_equal(harrow_history_field(h, NULL), 0);
-    assert_int_equal(harrow_history_import(h, text, strlen(text), NULL), 0);
-    expect_with_initial(h, "register", NULL, HARROW_UNKNOWN);
+    assert_int_equal(harrow_history_import(h, text, strlen(text), nullptr), 0);
+    expect_with_initial(h, "register", nullptr, HARROW_INVALID);
+    assert_int_equal(harrow_history_field(h, nullptr), 0);
+    assert_int_equal(harrow_history_import(h, text, strlen(text), nullptr), 0);
+    expect_with_initial(h, "register", nullptr, HARROW_UNKNOWN);
     harrow_history_free(h);
 }
 
@@ -263,9 +263,9 @@ static void a_file_with_extra_fields_may_be_deleted_after_its_import(void **stat
     assert_int_equal(write(fd, text, strlen(text)), strlen(text));
     close(fd);
     harrow_history *h = harrow_history_new();
-    assert_int_equal(harrow_history_import_file(h, path, NULL), 0);
+    assert_int_equal(harrow_history_import_file(h, path, nullptr), 0);
     assert_int_equal(unlink(path), 0);
-    expect_with_initial(h, "register", NULL, HARROW_VALID);
+    expect_with_initial(h, "register", nullptr, HARROW_VALID);
     harrow_history_free(h);
 }
 
@@ -273,23 +273,23 @@ static void a_register_may_hold_a_value_at_first(void **state) {
     static const char *const checks[] = {"register", "cas-register"};
     for (size_t i = 0; i < 2; i++) {
         harrow_history *h = harrow_history_new();
-        record(h, 10, 0, "read", NULL, "ok", "0");
-        record(h, 20, 1, "read", NULL, "ok", NULL);
-        record(h, 30, 0, "write", "1", "ok", NULL);
+        record(h, 10, 0, "read", nullptr, "ok", "0");
+        record(h, 20, 1, "read", nullptr, "ok", nullptr);
+        record(h, 30, 0, "write", "1", "ok", nullptr);
         expect_with_initial(h, checks[i], "0", HARROW_VALID);
         expect_with_initial(h, checks[i], "2", HARROW_INVALID);
         expect_with_initial(h, checks[i], "\"0\"", HARROW_INVALID);
-        expect_with_initial(h, checks[i], NULL, HARROW_INVALID);
-        record(h, 40, 1, "read", NULL, "ok", "0");
+        expect_with_initial(h, checks[i], nullptr, HARROW_INVALID);
+        record(h, 40, 1, "read", nullptr, "ok", "0");
         expect_with_initial(h, checks[i], "0", HARROW_INVALID);
         harrow_history_free(h);
     }
     harrow_history *h = harrow_history_new();
-    record(h, 10, 0, "cas", "[\"none\", 1]", "ok", NULL);
-    expect_with_initial(h, NULL, "\"none\"", HARROW_VALID);
-    expect_with_initial(h, NULL, NULL, HARROW_INVALID);
+    record(h, 10, 0, "cas", "[\"none\", 1]", "ok", nullptr);
+    expect_with_initial(h, nullptr, "\"none\"", HARROW_VALID);
+    expect_with_initial(h, nullptr, nullptr, HARROW_INVALID);
     const harrow_options o = {.size = sizeof o, .initial = "[0"}, meaningless = {.size = sizeof o, .initial = "0"};
-    assert_null(harrow_check(h, NULL, &o));
+    assert_null(harrow_check(h, nullptr, &o));
     expect_error(h, "the value \"[0\"");
     assert_null(harrow_check(h, "mutex", &meaningless));
     expect_error(h, "an initial value does not apply to mutex, only to register");
@@ -304,33 +304,33 @@ static void checks_answer_to_the_names_that_others_gave_them(void **state) {
         for (size_t k = 0; harrow_check_name(k); k++)
             found |= strcmp(harrow_check_name(k), names[i][1]) == 0 && strcmp(harrow_check_also(k), names[i][0]) == 0;
         assert_true(found);
-        harrow_result *r = harrow_check(h, names[i][0], NULL);
+        harrow_result *r = harrow_check(h, names[i][0], nullptr);
         assert_non_null(r);
         harrow_result_free(r);
     }
-    assert_null(harrow_check(h, "queu", NULL));
-    assert_null(harrow_check(h, "", NULL));
+    assert_null(harrow_check(h, "queu", nullptr));
+    assert_null(harrow_check(h, "", nullptr));
     harrow_history_free(h);
 }
 
 static void the_guess_and_other_fitting_checks_are_reported(void **state) {
     harrow_history *h = harrow_history_new();
-    record(h, 10, 0, "enqueue", "1", "ok", NULL);
-    record(h, 20, 0, "dequeue", NULL, "ok", "1");
-    assert_string_equal(harrow_check_guess(h, NULL), "queue");
+    record(h, 10, 0, "enqueue", "1", "ok", nullptr);
+    record(h, 20, 0, "dequeue", nullptr, "ok", "1");
+    assert_string_equal(harrow_check_guess(h, nullptr), "queue");
     for (size_t i = 0; harrow_check_name(i); i++) {
-        bool queue = strstr(harrow_check_functions(i), "enqueue") != NULL;
+        bool queue = strstr(harrow_check_functions(i), "enqueue") != nullptr;
         assert_int_equal(harrow_check_understands(h, i), queue);
     }
     assert_false(harrow_check_understands(h, SIZE_MAX));
-    record(h, 30, 0, "levitate", NULL, "ok", NULL);
-    assert_null(harrow_check_guess(h, NULL));
-    assert_null(harrow_check(h, NULL, NULL));
+    record(h, 30, 0, "levitate", nullptr, "ok", nullptr);
+    assert_null(harrow_check_guess(h, nullptr));
+    assert_null(harrow_check(h, nullptr, nullptr));
     expect_error(h, "the nearest is queue, which lacks levitate");
     harrow_history_free(h);
     h = harrow_history_new();
     record(h, 10, 0, "txn", "[[\"write\", \"x\", 1]]", "ok", "[[\"write\", \"x\", 1]]");
-    assert_string_equal(harrow_check_guess(h, NULL), "multi-register");
+    assert_string_equal(harrow_check_guess(h, nullptr), "multi-register");
     harrow_history_free(h);
 }
 
@@ -353,5 +353,5 @@ int main(void) {
         cmocka_unit_test(the_guess_and_other_fitting_checks_are_reported),
     };
     checks_use_work_clock(true);
-    return cmocka_run_group_tests_name("library", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("library", tests, nullptr, nullptr);
 }

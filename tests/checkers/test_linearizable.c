@@ -20,7 +20,7 @@ static const char *const model_names[] = {"register", "cas-register", "kv", "cou
 
 static struct check_result check(const struct history *h, const char *model) {
     struct check_result r;
-    check_linearizable(h, model_find(model), NULL, &r);
+    check_linearizable(h, model_find(model), nullptr, &r);
     assert_string_equal(r.name, "linearizable");
     expect_well_formed(h, &r);
     return r;
@@ -299,7 +299,7 @@ static void accepts_info_write_observed_late(void **state) {
     write_ok(h, 1, 60, 70, 6);
     read_ok(h, 3, 80, 90, INT(6));
     read_ok(h, 3, 100, 110, INT(5));
-    expect(h, "register", VERDICT_VALID, NULL);
+    expect(h, "register", VERDICT_VALID, nullptr);
 }
 
 static void rejects_info_write_taking_effect_twice(void **state) {
@@ -309,7 +309,7 @@ static void rejects_info_write_taking_effect_twice(void **state) {
     read_ok(h, 3, 40, 50, INT(5));
     write_ok(h, 1, 60, 70, 6);
     read_ok(h, 3, 80, 90, INT(5));
-    expect(h, "register", VERDICT_INVALID, NULL);
+    expect(h, "register", VERDICT_INVALID, nullptr);
 }
 
 static void accepts_info_and_pending_writes_never_observed(void **state) {
@@ -319,7 +319,7 @@ static void accepts_info_and_pending_writes_never_observed(void **state) {
     add_op(h, 2, 20, 30, OP_WRITE, "x", INT(5), OP_INFO, NIL);
     UNTIL_NOW(h, 6, 31, OP_READ, "x", NIL);
     read_ok(h, 3, 40, 50, INT(4));
-    expect(h, "register", VERDICT_VALID, NULL);
+    expect(h, "register", VERDICT_VALID, nullptr);
 }
 
 static void rejects_cas_on_another_value(void **state) {
@@ -346,7 +346,7 @@ static void takes_a_failed_cas_that_saw_a_value_for_a_read(void **state) {
     h = history_new();
     write_ok(h, 1, 20, 30, 5);
     cas(h, 2, 40, 50, 3, 9, OP_FAIL);
-    expect(h, "cas-register", VERDICT_VALID, NULL);
+    expect(h, "cas-register", VERDICT_VALID, nullptr);
 }
 
 static void accepts_a_chain_of_info_cas(void **state) {
@@ -356,7 +356,7 @@ static void accepts_a_chain_of_info_cas(void **state) {
     cas(h, 3, 20, 30, 2, 3, OP_INFO);
     cas(h, 4, 20, 30, 1, 2, OP_INFO);
     read_ok(h, 5, 40, 50, INT(4));
-    expect(h, "cas-register", VERDICT_VALID, NULL);
+    expect(h, "cas-register", VERDICT_VALID, nullptr);
 }
 
 /* A blind write that nobody sees may not be put off the way to what an info cas makes of the state. */
@@ -366,7 +366,7 @@ static void keeps_a_state_for_an_info_cas(void **state) {
     write_ok(h, 2, 20, 100, 9);
     cas(h, 3, 30, 40, 1, 2, OP_INFO);
     read_ok(h, 4, 50, 60, INT(2));
-    expect(h, "cas-register", VERDICT_VALID, NULL);
+    expect(h, "cas-register", VERDICT_VALID, nullptr);
 }
 
 static void accepts_a_list_that_is_built_again(void **state) {
@@ -377,14 +377,14 @@ static void accepts_a_list_that_is_built_again(void **state) {
     add_op(h, 3, 30, 40, OP_READ, "x", NIL, OP_OK, NIL);
     add_op(h, 3, 50, 60, OP_APPEND, "x", INT(1), OP_OK, NIL);
     read_ok(h, 4, 70, 80, one);
-    expect(h, "kv", VERDICT_VALID, NULL);
+    expect(h, "kv", VERDICT_VALID, nullptr);
 }
 
 static void accepts_concurrent_everything(void **state) {
     struct history *h = history_new();
     for (uint32_t i = 0; i < 4; i++) write_ok(h, i, 0, 100, i);
     for (uint32_t i = 0; i < 4; i++) read_ok(h, 4 + i, 0, 100, INT(i));
-    expect(h, "register", VERDICT_VALID, NULL);
+    expect(h, "register", VERDICT_VALID, nullptr);
 }
 
 static void orders_operations_of_one_process_that_touch(void **state) {
@@ -392,11 +392,11 @@ static void orders_operations_of_one_process_that_touch(void **state) {
     write_ok(h, 1, 0, 10, 4);
     write_ok(h, 1, 10, 20, 5);
     read_ok(h, 1, 20, 30, INT(4));
-    expect(h, "register", VERDICT_INVALID, NULL);
+    expect(h, "register", VERDICT_INVALID, nullptr);
     h = history_new();
     write_ok(h, 1, 0, 10, 4);
     read_ok(h, 2, 10, 20, NIL);
-    expect(h, "register", VERDICT_VALID, NULL);
+    expect(h, "register", VERDICT_VALID, nullptr);
 }
 
 static void keeps_keys_apart(void **state) {
@@ -404,7 +404,7 @@ static void keeps_keys_apart(void **state) {
     add_op(h, 1, 0, 10, OP_WRITE, "a", INT(1), OP_OK, NIL);
     add_op(h, 1, 20, 30, OP_WRITE, "b", INT(2), OP_OK, NIL);
     add_op(h, 2, 40, 50, OP_READ, "a", NIL, OP_OK, INT(1));
-    add_op(h, 2, 60, 70, OP_READ, NULL, NIL, OP_OK, NIL);
+    add_op(h, 2, 60, 70, OP_READ, nullptr, NIL, OP_OK, NIL);
     add_op(h, 2, 80, 90, OP_READ, "b", NIL, OP_OK, INT(2));
     expect(h, "register", VERDICT_VALID, "5 operations on 3 keys");
     h = history_new();
@@ -418,7 +418,7 @@ static void distinguishes_strings_lists_and_integers(void **state) {
     struct value text = {.kind = VALUE_STRING, .string = history_intern(h, "1")};
     add_op(h, 1, 0, 10, OP_WRITE, "x", text, OP_OK, NIL);
     read_ok(h, 2, 20, 30, INT(1));
-    expect(h, "kv", VERDICT_INVALID, NULL);
+    expect(h, "kv", VERDICT_INVALID, nullptr);
     h = history_new();
     add_op(h, 1, 0, 10, OP_APPEND, "x", INT(1), OP_OK, NIL);
     add_op(h, 1, 20, 30, OP_APPEND, "x", INT(2), OP_OK, NIL);
@@ -426,7 +426,7 @@ static void distinguishes_strings_lists_and_integers(void **state) {
     add_op(h, 1, 60, 70, OP_DELETE, "x", NIL, OP_OK, NIL);
     add_op(h, 1, 80, 90, OP_ADD, "x", INT(-3), OP_OK, NIL);
     read_ok(h, 2, 100, 110, INT(-3));
-    expect(h, "kv", VERDICT_VALID, NULL);
+    expect(h, "kv", VERDICT_VALID, nullptr);
 }
 
 static void does_not_guess_about_unknown_operations(void **state) {
@@ -595,5 +595,5 @@ int main(void) {
         cmocka_unit_test(knows_its_models),
     };
     checks_use_work_clock(true);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

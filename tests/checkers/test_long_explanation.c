@@ -52,7 +52,7 @@ static struct history *history_with_stale_read(void) {
 static void expect_line(const struct check_result *r, const char *pattern) {
     regex_t regex;
     assert_int_equal(regcomp(&regex, pattern, REG_EXTENDED | REG_NEWLINE | REG_NOSUB), 0);
-    if (regexec(&regex, r->explanation, 0, NULL, 0)) fail_msg("no \"%s\" in:\n%s", pattern, r->explanation);
+    if (regexec(&regex, r->explanation, 0, nullptr, 0)) fail_msg("no \"%s\" in:\n%s", pattern, r->explanation);
     regfree(&regex);
 }
 
@@ -61,7 +61,7 @@ static void shows_the_end_of_an_order_and_what_could_follow(void **state) {
     add_read(h, END_NS + 1, END_NS + 20, WRITES);
     add_write(h, END_NS + 2, END_NS + 20, 500);
     add_write(h, END_NS + 30, END_NS + 40, 600); /* begins too late to matter */
-    struct check_result r = run_check(check_register_steps, h, NULL);
+    struct check_result r = run_check(check_register_steps, h, nullptr);
     assert_int_equal(r.verdict, VERDICT_INVALID);
 
     expect_line(&r, "the first 300 to end have a valid order");
@@ -83,7 +83,7 @@ static void names_the_stuck_operation_even_if_the_list_is_cut(void **state) {
     struct history *h = history_with_stale_read();
     for (uint32_t i = 0; i < 50; i++) add_read(h, END_NS + 1, END_NS + 20, 8);
     add_read(h, END_NS + 2, END_NS + 3, 9); /* begins last, and returns first */
-    struct check_result r = run_check(check_register_steps, h, NULL);
+    struct check_result r = run_check(check_register_steps, h, nullptr);
     assert_int_equal(r.verdict, VERDICT_INVALID);
     expect_line(&r, "and more");
     assert_in_range(r.ops_count, 2, 50);
@@ -98,5 +98,5 @@ int main(void) {
         cmocka_unit_test(names_the_stuck_operation_even_if_the_list_is_cut),
     };
     checks_use_work_clock(true);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

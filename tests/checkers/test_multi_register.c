@@ -53,7 +53,7 @@ static void agrees_with_all_orders(bool repeated, uint64_t seed) {
         count++;
         if (repeated) repeat_values(h);
         bool expected = oracle_transactions(h, TRANSACTIONS_RW_REGISTER, "strict-serializable");
-        enum verdict verdict = judge(h, NULL, NULL);
+        enum verdict verdict = judge(h, nullptr, nullptr);
         if (verdict != (expected ? VERDICT_VALID : VERDICT_INVALID))
             fail_msg("history %u: %s, but %s", i, expected ? "an order exists" : "there is no order",
                      verdict_name(verdict));
@@ -75,15 +75,15 @@ static void agrees_with_all_orders_where_values_repeat(void **state) {
 static void the_initial_value_of_registers_can_be_set(void **state) {
     struct history *h = transactions_by_hand("0@10-20 rx0 ry; 1@30-40 wx1 ry0", TRANSACTIONS_RW_REGISTER);
     const struct check_options zero = {.initial = VALUE_OF_INT(0)}, one = {.initial = VALUE_OF_INT(1)};
-    assert_int_equal(judge(h, &zero, NULL), VERDICT_VALID); /* the nil of y says nothing then */
-    assert_int_equal(judge(h, &one, NULL), VERDICT_INVALID);
-    assert_int_equal(judge(h, NULL, NULL), VERDICT_INVALID);
+    assert_int_equal(judge(h, &zero, nullptr), VERDICT_VALID); /* the nil of y says nothing then */
+    assert_int_equal(judge(h, &one, nullptr), VERDICT_INVALID);
+    assert_int_equal(judge(h, nullptr, nullptr), VERDICT_INVALID);
     history_free(h);
 }
 
 static void what_is_no_read_or_write_is_unknown(void **state) {
     struct history *h = transactions_by_hand("ax1 rx1", TRANSACTIONS_LIST_APPEND);
-    assert_int_equal(judge(h, NULL, "[read|write, key, value]"), VERDICT_UNKNOWN);
+    assert_int_equal(judge(h, nullptr, "[read|write, key, value]"), VERDICT_UNKNOWN);
     history_free(h);
 }
 
@@ -106,7 +106,7 @@ static void expect_bank(const char *last_read, enum verdict verdict, const char 
     const struct checker *c = checker_guess(h, false);
     assert_non_null(c);
     assert_string_equal(c->name, "bank");
-    checker_check(c, h, NULL, &r);
+    checker_check(c, h, nullptr, &r);
     assert_int_equal(r.verdict, verdict);
     if (!strstr(r.detail, detail)) fail_msg("'%s' is not in: %s", detail, r.detail);
     check_result_free(&r);
@@ -129,5 +129,5 @@ int main(void) {
         cmocka_unit_test(jepsens_bank_is_judged_by_its_balances),
     };
     checks_use_work_clock(true);
-    return cmocka_run_group_tests_name("multi-register", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("multi-register", tests, nullptr, nullptr);
 }

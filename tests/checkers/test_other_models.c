@@ -32,7 +32,7 @@ static const char *const models[] = {"monotonic-atomic-view",
 
 static enum verdict verdict_of(const struct history *h, enum transactions_workload w, const char *model) {
     struct check_result r;
-    check_transactions(h, w, model, NULL, &r);
+    check_transactions(h, w, model, nullptr, &r);
     expect_well_formed(h, &r);
     enum verdict verdict = r.verdict;
     check_result_free(&r);
@@ -100,7 +100,7 @@ static bool reads_last_visible(const struct commits *c, uint32_t t, const uint32
     const struct txn *txn = &c->txns[t];
     for (const struct part *r = txn->parts; txn->status == OP_OK && r < txn->parts + txn->count; r++) {
         if (r->write) continue;
-        const struct part *own = NULL;
+        const struct part *own = nullptr;
         uint32_t visible = 0, last = NOBODY;
         for (const struct part *p = txn->parts; p < txn->parts + txn->count; p++) {
             if (!p->write && (p <= r || c->all_reads)) visible |= 1u << source_of(c, p);
@@ -134,7 +134,7 @@ static void atomic_reads_of_registers_agree_with_all_orders(void **state) {
         struct history *h = i % 4 < 2 ? transactions_random(&p, REGISTERS) : transactions_random_causal(&p);
         struct commits c = {.all_reads = i % 2};
         c.count = txns_from_history(h, c.txns);
-        bool any_ok = memchr(h->status, OP_OK, h->count) != NULL;
+        bool any_ok = memchr(h->status, OP_OK, h->count) != nullptr;
         bool committed = oracle_transactions(h, REGISTERS, "read-committed");
         bool holds = committed && some_order(&c, order, 0, 0);
         if (any_ok && verdict_of(h, REGISTERS, models[i % 2]) != (holds ? VERDICT_VALID : VERDICT_INVALID)) {
@@ -155,5 +155,5 @@ int main(void) {
         cmocka_unit_test(atomic_reads_of_registers_agree_with_all_orders),
     };
     checks_use_work_clock(true);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -250,7 +250,7 @@ static struct history *random_one(struct world *w, const struct subject *s) {
 static void expect_proof(const struct subject *s, const struct history *h, const struct check_result *whole) {
     struct history *part_of = history_of(h, whole->ops, whole->ops_count);
     struct check_result r;
-    s->check(part_of, NULL, &r);
+    s->check(part_of, nullptr, &r);
     if (r.verdict != VERDICT_INVALID || !whole->explanation) fail_judged(h, whole, "operations that are a proof");
     check_result_free(&r);
     history_free(part_of);
@@ -260,7 +260,7 @@ static void agree_with_the_definitions(void **state) {
     uint32_t count = rounds(20000);
     for (size_t i = 0; i < sizeof subjects / sizeof *subjects; i++) {
         const struct subject *s = &subjects[i];
-        struct world w = {0};
+        struct world w = {};
         uint32_t wrong = 0, right = 0;
         prng_seed(&w.p, first_seed() + 7, i);
         /* For one subject, only about one history in 20 is invalid, so it may need a few more rounds. */
@@ -290,8 +290,8 @@ static void expect_example(const struct example *x) {
     struct history *h = history_new();
     struct check_result r;
     struct error e;
-    if (history_import(bytes_str(x->events), "example", FORMAT_EDN, h, NULL, &e)) fail_msg("%s", e.text);
-    x->check(h, NULL, &r);
+    if (history_import(bytes_str(x->events), "example", FORMAT_EDN, h, nullptr, &e)) fail_msg("%s", e.text);
+    x->check(h, nullptr, &r);
     result_require_evidence(&r);
     if (r.verdict != x->verdict || strcmp(r.detail, x->says) != 0) fail_judged(h, &r, x->says);
     check_result_free(&r);
@@ -452,7 +452,7 @@ static void limits_are_kept(void **state) {
 static const struct checker *guess(const char *events) {
     struct history *h = history_new();
     struct error e;
-    if (history_import(bytes_str(events), "example", FORMAT_EDN, h, NULL, &e)) fail_msg("%s", e.text);
+    if (history_import(bytes_str(events), "example", FORMAT_EDN, h, nullptr, &e)) fail_msg("%s", e.text);
     const struct checker *c = checker_guess(h, false);
     history_free(h);
     return c;
@@ -476,5 +476,5 @@ int main(void) {
         cmocka_unit_test(histories_of_other_objects_are_left_to_their_checks),
     };
     checks_use_work_clock(true);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

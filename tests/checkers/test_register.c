@@ -174,7 +174,7 @@ static void trial_start(struct trial *t, const struct history *h) {
     struct groups groups;
     const char *why;
     uint32_t bad;
-    *t = (struct trial){.h = h, .search = search_new(), .budget = budget_of(NULL)};
+    *t = (struct trial){.h = h, .search = search_new(), .budget = budget_of(nullptr)};
     t->p.values = &t->values;
     assert_true(groups_make(&groups, h, &t->budget));
     assert_int_equal(groups.count, 1);
@@ -201,7 +201,7 @@ static const char *counterexample_wrong(struct trial *t) {
     uint32_t returns = t->search->first_max;
     if (!prefix_linearizable(t, returns)) return "the prefix before is invalid already";
     if (prefix_linearizable(t, returns + 1)) return "the prefix is valid";
-    const char *wrong = NULL;
+    const char *wrong = nullptr;
     struct counterexample ce;
     counterexample_find(&ce, t->search, &t->p, &t->budget);
     if (calls_linearizable(&ce.least)) wrong = "the counterexample is valid";
@@ -225,7 +225,7 @@ static void try_history(const struct history *h, uint64_t seed, struct tally *ta
     enum decision decision = register_decide(t.search, &t.p, &t.budget);
     enum violation kind = t.search->registers.violation;
     bool linearizable = calls_linearizable(&t.p);
-    const char *wrong = NULL;
+    const char *wrong = nullptr;
     if (decision == DECIDED_VALID) {
         tally->valid++;
         if (!linearizable) wrong = "it says valid";
@@ -249,7 +249,7 @@ static void try_history(const struct history *h, uint64_t seed, struct tally *ta
 }
 
 static void agrees_with_the_oracle(void **state) {
-    struct tally tally = {0};
+    struct tally tally = {};
     uint32_t count = rounds(50000);
     for (uint64_t seed = first_seed(); seed < first_seed() + count; seed++) {
         struct prng p;
@@ -312,7 +312,7 @@ static void judges_each_key_by_itself(void **state) {
         prng_seed(&p, seed, 901);
         struct history *h = draw_keys(&p, seed % 2, seed % 4 > 1);
         struct check_result r;
-        check_linearizable(h, model_find("register"), NULL, &r);
+        check_linearizable(h, model_find("register"), nullptr, &r);
         if (r.verdict == VERDICT_VALID) assert_true(oracle_linearizable(h, "register", TOUCHING_IS_CONCURRENT));
         if (r.verdict == VERDICT_INVALID) {
             assert_false(ops_linearizable(h, r.ops, r.ops_count));
@@ -402,7 +402,7 @@ static void long_histories_have_short_proofs(void **state) {
         trial_start(&t, h);
         struct check_result r;
         enum decision decision = register_decide(t.search, &t.p, &t.budget);
-        check_linearizable(h, model_find("register"), NULL, &r);
+        check_linearizable(h, model_find("register"), nullptr, &r);
         assert_int_not_equal(decision, UNDECIDED);
         assert_int_equal(r.verdict, decision == DECIDED_VALID ? VERDICT_VALID : VERDICT_INVALID);
         assert_true(r.ops_count <= OPS_MAX);
@@ -419,7 +419,7 @@ static void long_histories_have_short_proofs(void **state) {
 static struct check_result check_made(const struct bench_shape *shape, enum verdict expected) {
     struct history *h = bench_history(shape, 7);
     struct check_result r;
-    check_linearizable(h, model_find(shape->object == BENCH_CAS_REGISTER ? "cas-register" : "register"), NULL, &r);
+    check_linearizable(h, model_find(shape->object == BENCH_CAS_REGISTER ? "cas-register" : "register"), nullptr, &r);
     assert_int_equal(r.verdict, expected);
     if (expected == VERDICT_INVALID) {
         assert_in_range(r.ops_count, 2, 6);
@@ -449,7 +449,7 @@ static void finds_a_replaced_value_among_few(void **state) {
     const struct bench_shape shape = {.ops = 20000, .clients = 50, .keys = 1, .values = 5, .stale = true};
     struct history *h = bench_history(&shape, 7);
     struct check_result r;
-    check_linearizable(h, model_find("register"), NULL, &r);
+    check_linearizable(h, model_find("register"), nullptr, &r);
     assert_int_equal(r.verdict, VERDICT_INVALID);
     assert_in_range(r.ops_count, 2, 20);
     assert_false(ops_linearizable(h, r.ops, r.ops_count));
@@ -545,5 +545,5 @@ int main(void) {
         cmocka_unit_test(leaves_undecided_what_values_do_not_determine),
     };
     checks_use_work_clock(true);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

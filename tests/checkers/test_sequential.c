@@ -46,7 +46,7 @@ static uint32_t add(struct history *h, uint32_t process, uint64_t begin, uint64_
 static bool run(const struct history *h, uint32_t op, struct registers *r) {
     int64_t *value = &r->of[history_text(h, h->key[op])[0] - 'x'];
     if (h->f[op] == OP_READ) return *value == number(h->result[op]);
-    const struct value *pair = h->f[op] == OP_CAS ? &h->pool[h->argument[op].first] : NULL;
+    const struct value *pair = h->f[op] == OP_CAS ? &h->pool[h->argument[op].first] : nullptr;
     if (pair && *value != number(pair[0])) return false;
     *value = number(pair ? pair[1] : h->argument[op]);
     return true;
@@ -108,12 +108,12 @@ static void agree_with_all_orders(struct history *(*draw)(struct prng *)) {
     uint32_t count = rounds(10000), valid = 0;
     for (uint32_t i = 0; i < count; i++) {
         struct history *h = draw(&p);
-        bool holds = oracle(h, 0, (struct registers){{0}});
-        struct check_result r = check(h, NULL);
+        bool holds = oracle(h, 0, (struct registers){});
+        struct check_result r = check(h, nullptr);
         uint32_t others = UINT32_MAX;
         for (uint32_t n = 0; n < r.ops_count; n++) others &= ~(1u << r.ops[n]);
         if (r.verdict != (holds ? VERDICT_VALID : VERDICT_INVALID) ||
-            (!holds && oracle(h, others, (struct registers){{0}}))) {
+            (!holds && oracle(h, others, (struct registers){}))) {
             print_history(h);
             fail_msg("history %u: %s: %s\n%s", i, verdict_name(r.verdict), r.detail, holds ? "" : r.explanation);
         }
@@ -137,7 +137,7 @@ static void the_counterexample_keeps_a_cas_that_cannot_have_happened(void **stat
     struct check_result r;
     add(h, 0, 0, 1, OP_CAS, "x", 7, 1, OP_INFO);
     add(h, 1, 2, 3, OP_READ, "x", 1, 0, OP_OK);
-    check_transactions(h, TRANSACTIONS_RW_REGISTER, "causal", NULL, &r);
+    check_transactions(h, TRANSACTIONS_RW_REGISTER, "causal", nullptr, &r);
     assert_int_equal(r.verdict, VERDICT_INVALID);
     assert_int_equal(r.ops_count, 2);
     check_result_free(&r);
@@ -149,7 +149,7 @@ static void transactions_agree_with_all_orders(void **state) {
     prng_seed(&p, first_seed() + 2, 7);
     uint32_t count = rounds(10000), valid = 0, invalid = 0;
     for (uint32_t i = 0; i < count; i++) {
-        struct txn txns[TXNS_MAX] = {0};
+        struct txn txns[TXNS_MAX] = {};
         struct history *h = transactions_random(&p, TRANSACTIONS_RW_REGISTER);
         uint32_t n = txns_from_history(h, txns);
         history_free(h);
@@ -166,8 +166,8 @@ static void transactions_agree_with_all_orders(void **state) {
             print_history(h);
             fail_msg("history %u: %s: %s", i, verdict_name(r.verdict), r.detail);
         }
-        valid += strstr(r.detail, "one order explains") != NULL;
-        invalid += strstr(r.detail, "not sequential") != NULL;
+        valid += strstr(r.detail, "one order explains") != nullptr;
+        invalid += strstr(r.detail, "not sequential") != nullptr;
         check_result_free(&r);
         history_free(h);
     }
@@ -191,7 +191,7 @@ struct planned {
 static struct history *store_history(uint64_t seed, uint32_t ops, uint32_t lag, uint32_t info_percent) {
     struct history *h = history_new();
     struct planned *plan = xcalloc(ops, sizeof *plan);
-    uint32_t seen[CLIENTS] = {0}, crashes[CLIENTS] = {0}, busy[CLIENTS] = {0};
+    uint32_t seen[CLIENTS] = {}, crashes[CLIENTS] = {}, busy[CLIENTS] = {};
     struct prng p;
     prng_seed(&p, seed, 7);
     for (uint32_t i = 0; i < ops; i++) {
@@ -229,13 +229,13 @@ static void expect(struct history *h, const struct check_options *o, enum verdic
 static void large_histories_with_stale_reads_are_valid(void **state) {
     for (uint32_t lag = 0; lag <= 40; lag += 20)
         for (uint32_t info_percent = 0; info_percent <= 2; info_percent += 2)
-            expect(store_history(lag, 2000, lag, info_percent), NULL, VERDICT_VALID, "one order explains");
+            expect(store_history(lag, 2000, lag, info_percent), nullptr, VERDICT_VALID, "one order explains");
 }
 
 static void a_lost_key_in_a_large_history_is_invalid(void **state) {
     struct history *h = store_history(1, 2000, 20, 0);
     add(h, CLIENTS - 1, 1000000, 1000001, OP_READ, "k3", 0, 0, OP_OK);
-    expect(h, NULL, VERDICT_INVALID, "no order that keeps the order of each client");
+    expect(h, nullptr, VERDICT_INVALID, "no order that keeps the order of each client");
 }
 
 static void the_search_is_unknown_at_its_budget(void **state) {
@@ -256,5 +256,5 @@ int main(void) {
         cmocka_unit_test(the_search_is_unknown_at_its_budget),
     };
     checks_use_work_clock(true);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

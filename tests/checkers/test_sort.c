@@ -31,7 +31,7 @@ static void sorts_any_number_of_items(void **state) {
     static const uint32_t counts[] = {0, 1, 1000, 65536, 65537, 200000, 400000};
     for (size_t c = 0; c < sizeof counts / sizeof *counts; c++) {
         for (uint32_t keys = 1; keys <= 1000000; keys *= 1000) {
-            struct budget budget = budget_of(NULL);
+            struct budget budget = budget_of(nullptr);
             struct item *items = random_items(counts[c], keys);
             assert_true(sort_within(&budget, items, counts[c], sizeof *items, by_key_and_place));
             for (uint32_t i = 1; i < counts[c]; i++) assert_true(by_key_and_place(&items[i - 1], &items[i]) < 0);
@@ -54,7 +54,7 @@ static void a_sort_ends_soon_after_the_deadline(void **state) {
     enum { COUNT = 1000000, SOON = 65536 * 16 };
     for (comparisons_in_time = 1; comparisons_in_time < 16 * COUNT; comparisons_in_time += 3 * COUNT) {
         struct item *items = random_items(COUNT, COUNT);
-        spent_soon = budget_of(NULL);
+        spent_soon = budget_of(nullptr);
         comparisons = 0;
         assert_false(sort_within(&spent_soon, items, COUNT, sizeof *items, for_a_while));
         assert_int_equal(spent_soon.state, BUDGET_TIME_SPENT);
@@ -68,5 +68,5 @@ int main(void) {
         cmocka_unit_test(sorts_any_number_of_items),
         cmocka_unit_test(a_sort_ends_soon_after_the_deadline),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

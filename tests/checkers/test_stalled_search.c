@@ -69,7 +69,7 @@ static void add_filler(struct history *h) {
 
 static void expect_verdict_of_steps(const struct history *h, enum verdict verdict) {
     struct check_result r;
-    struct object *o = object_make("cas-register", NULL, h);
+    struct object *o = object_make("cas-register", nullptr, h);
     check_steps(h, object_steps(o), &(struct check_options){.verdict_only = true}, &r);
     if (r.verdict != verdict) fail_msg("as a custom model, %s: %s", verdict_name(r.verdict), r.detail);
     check_result_free(&r);
@@ -181,5 +181,5 @@ int main(void) {
         cmocka_unit_test(tries_each_of_many_choices),
     };
     checks_use_work_clock(true);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -30,7 +30,7 @@ struct tally {
  * unknown. */
 static void expect_as_oracle(check_function *check, bool (*oracle)(const struct history *), const struct history *h,
                              bool repeats, uint32_t seed, struct tally *t) {
-    struct check_result r = run(check, h, NULL);
+    struct check_result r = run(check, h, nullptr);
     bool holds = oracle(h), evident = true;
     if (r.verdict == VERDICT_INVALID) {
         struct history *part = history_of(h, r.ops, r.ops_count);
@@ -63,7 +63,7 @@ static struct stream_shape random_shape(struct prng *p) {
 
 static void agrees(check_function *check, bool (*oracle)(const struct history *),
                    struct history *(*make)(struct prng *, const struct stream_shape *), uint32_t count) {
-    struct tally t = {0};
+    struct tally t = {};
     for (uint32_t seed = first_seed(); seed < first_seed() + count; seed++) {
         struct prng p;
         prng_seed(&p, seed, 1);
@@ -89,7 +89,7 @@ static void check_log_exactly_once(const struct history *h, const struct check_o
 }
 
 static void test_logs_agree_with_their_definitions(void **state) {
-    struct tally t = {0};
+    struct tally t = {};
     uint32_t seen = 0, count = rounds(20000);
     const uint32_t all = (1u << ANOMALIES) - 1;
     /* A quick run has too few rounds for the rarest anomaly. */
@@ -99,7 +99,7 @@ static void test_logs_agree_with_their_definitions(void **state) {
         struct stream_shape shape = random_shape(&p);
         shape.ops *= 2;
         struct history *h = log_random(&p, &shape);
-        struct check_result r = run(check_log_exactly_once, h, NULL);
+        struct check_result r = run(check_log_exactly_once, h, nullptr);
         uint32_t expected = oracle_log(h);
         seen |= expected;
         /* The check keeps one offset of a message that has two, so it may not see what else is at the other. */
@@ -138,7 +138,7 @@ static struct history *written(const struct line *lines, uint32_t count) {
         const struct line *l = &lines[i];
         bool known = l->result || l->failed, process = l->key && l->key[0] == 'p';
         uint32_t op = add_op(h, process ? 100 + (uint32_t)l->key[1] : i, l->begin, l->end, history_function(h, l->f),
-                             process ? NULL : l->key, parsed(h, l->argument),
+                             process ? nullptr : l->key, parsed(h, l->argument),
                              l->failed           ? OP_FAIL
                              : known && !l->info ? OP_OK
                                                  : OP_INFO,
@@ -164,7 +164,7 @@ static void test_a_watch_that_returns_all_changes_is_valid(void **state) {
     EXPECT(check_watch, VERDICT_VALID, "", 0, PUT_A1, {2, 3, "remove", "b", "null", "null"},
            {4, 5, "remove", "a", "null", "6"}, {6, 7, "watch", "a", "6", "[6,[[6,\"a\",null]]]"},
            {8, 9, "watch", "a", "7", "[6,[]]"});
-    EXPECT(check_watch, VERDICT_VALID, "", 0, {0, 1, "put-all", NULL, "[[\"a\",1],[\"b\",2]]", NULL},
+    EXPECT(check_watch, VERDICT_VALID, "", 0, {0, 1, "put-all", nullptr, "[[\"a\",1],[\"b\",2]]", nullptr},
            {6, 7, "watch", "", "1", "[9,[[8,\"b\",2],[8,\"a\",1]]]"});
     EXPECT(check_watch, VERDICT_VALID, "", 0, {0, 1, "put", "3", "1", "5"}, {6, 7, "watch", "", "1", "[9,[[5,3,1]]]"});
 }
@@ -178,7 +178,7 @@ static void test_a_watch_names_the_rule_that_it_breaks(void **state) {
            {6, 7, "watch", "", "1", "[6,[[5,\"a\",1],[5,\"a\",1]]]"});
     EXPECT(check_watch, VERDICT_INVALID,
            "atomic: operation 1 did not return all changes of one revision: it lacks \"b\"", 2,
-           {0, 1, "put-all", NULL, "[[\"a\",1],[\"b\",2]]", "5"}, {6, 7, "watch", "", "1", "[6,[[5,\"a\",1]]]"});
+           {0, 1, "put-all", nullptr, "[[\"a\",1],[\"b\",2]]", "5"}, {6, 7, "watch", "", "1", "[6,[[5,\"a\",1]]]"});
     EXPECT(check_watch, VERDICT_INVALID,
            "reliable: operation 3 returned the changes from revision 1 to 7, but not \"b\" = 2 in revision 6, which "
            "operation 1 made",
@@ -197,7 +197,7 @@ static void test_a_watch_returns_only_what_was_written(void **state) {
     EXPECT(check_watch, VERDICT_INVALID, "reliable: operation 1 returned \"a\" = 9 in revision 6, but no operation", 1,
            PUT_A1, {6, 7, "watch", "", "6", "[6,[[6,\"a\",9]]]"});
     EXPECT(check_watch, VERDICT_INVALID, "but operation 0, which requested that change, had failed", 2,
-           {0, 1, "put", "a", "1", NULL, .failed = true}, {6, 7, "watch", "", "5", "[5,[[5,\"a\",1]]]"});
+           {0, 1, "put", "a", "1", nullptr, .failed = true}, {6, 7, "watch", "", "5", "[5,[[5,\"a\",1]]]"});
     EXPECT(check_watch, VERDICT_INVALID, "but operation 0, which requested that change, made a different revision", 2,
            PUT_A1, {6, 7, "watch", "", "6", "[6,[[6,\"a\",1]]]"});
     EXPECT(check_watch, VERDICT_INVALID, "but operation 0 made that revision", 2, PUT_A1,
@@ -211,11 +211,12 @@ static void test_revisions_agree_with_real_time(void **state) {
            "real-time: operation 1 made revision 4, but began after operation 0 had returned revision 5", 2, PUT_A1,
            {2, 3, "put", "b", "2", "4"});
     EXPECT(check_watch, VERDICT_INVALID, "real-time: operation 1 made revision 5, but began after operation 0 had", 2,
-           {0, 1, "watch", "", "5", "[5,[[5,\"b\",2]]]"}, {2, 3, "put", "b", "2", NULL});
+           {0, 1, "watch", "", "5", "[5,[[5,\"b\",2]]]"}, {2, 3, "put", "b", "2", nullptr});
 }
 
 static void test_upkeep_may_compact_any_revision(void **state) {
-    const struct line lines[] = {{2, 3, "compact", NULL, "3", "null"}, {4, 5, "watch", "", "4", "[\"compacted\",4]"}};
+    const struct line lines[] = {{2, 3, "compact", nullptr, "3", "null"},
+                                 {4, 5, "watch", "", "4", "[\"compacted\",4]"}};
     const struct {
         const char *name;
         uint64_t start_ns;
@@ -224,21 +225,21 @@ static void test_upkeep_may_compact_any_revision(void **state) {
     for (size_t i = 0; i < sizeof tasks / sizeof *tasks; i++) {
         struct history *h = written(lines, 2);
         history_fault_start(h, tasks[i].start_ns, tasks[i].name, "n1", "#000000");
-        struct check_result r = run(check_watch, h, NULL);
+        struct check_result r = run(check_watch, h, nullptr);
         assert_int_equal(r.verdict != VERDICT_INVALID, tasks[i].excuses);
-        assert_int_equal(strstr(r.detail, "left out: 1 refusal of a watch") != NULL, tasks[i].excuses);
+        assert_int_equal(strstr(r.detail, "left out: 1 refusal of a watch") != nullptr, tasks[i].excuses);
         check_result_free(&r);
         history_free(h);
     }
 }
 
 static void test_only_what_was_compacted_is_refused(void **state) {
-    EXPECT(check_watch, VERDICT_VALID, "", 0, PUT_A1, {2, 3, "compact", NULL, "4", NULL},
+    EXPECT(check_watch, VERDICT_VALID, "", 0, PUT_A1, {2, 3, "compact", nullptr, "4", nullptr},
            {4, 5, "watch", "", "4", "[\"compacted\",4]"}, {6, 7, "watch", "", "5", "[5,[[5,\"a\",1]]]"});
     EXPECT(check_watch, VERDICT_VALID, "left out: 1 refusal of a watch", 0, PUT_A1,
            {4, 5, "watch", "", "4", "[\"compacted\",4]"}, {6, 7, "watch", "", "5", "[5,[[5,\"a\",1]]]"});
     EXPECT(check_watch, VERDICT_INVALID, "compacted: operation 1 was refused, but no compaction of revision 4 had", 2,
-           {2, 3, "compact", NULL, "3", "null"}, {4, 5, "watch", "", "4", "[\"compacted\",4]"});
+           {2, 3, "compact", nullptr, "3", "null"}, {4, 5, "watch", "", "4", "[\"compacted\",4]"});
     EXPECT(check_watch, VERDICT_INVALID, "compacted: operation 0 was refused, although only revisions up to 3 were", 1,
            {4, 5, "watch", "", "4", "[\"compacted\",3]"});
 }
@@ -279,7 +280,7 @@ static void test_a_list_shows_that_watches_miss_the_end_of_a_lease(void **state)
     EXPECT(check_watch, VERDICT_VALID, "", 0, {0, 1, "register", "a", "1", "5"},
            {2, 5, "watch", "", "1", "[6,[[5,\"a\",1],[6,\"a\",null]]]"}, {6, 7, "list", "", "null", "[6,[]]"});
     EXPECT(check_watch, VERDICT_VALID, "", 0, {0, 1, "register", "a", "1", "5"},
-           {2, 5, "watch", "", "1", "[6,[[5,\"a\",1],[6,\"a\",null]]]"}, {6, 7, "remove", "a", "null", NULL});
+           {2, 5, "watch", "", "1", "[6,[[5,\"a\",1],[6,\"a\",null]]]"}, {6, 7, "remove", "a", "null", nullptr});
     EXPECT(check_watch, VERDICT_INVALID, "consistent: operation 2 listed the keys at revision 6 without \"a\"", 3,
            {0, 1, "register", "a", "1", "5"}, {2, 5, "watch", "", "1", "[6,[[5,\"a\",1]]]"},
            {6, 7, "list", "", "null", "[6,[]]"});
@@ -297,19 +298,19 @@ static void test_a_watch_that_cannot_be_judged_is_unknown(void **state) {
     EXPECT(check_watch, VERDICT_UNKNOWN, "operation 0 (put) has an argument that is not understood", 1,
            {0, 1, "put", "a", "null", "5"});
     EXPECT(check_watch, VERDICT_UNKNOWN, "a watch returned one of them", 1,
-           {0, 1, "put-all", NULL, "[[\"a\",1],[\"b\",2]]", NULL}, {0, 1, "put", "a", "1", NULL},
+           {0, 1, "put-all", nullptr, "[[\"a\",1],[\"b\",2]]", nullptr}, {0, 1, "put", "a", "1", nullptr},
            {6, 7, "watch", "a", "1", "[5,[[5,\"a\",1]]]"});
 }
 
 #define SEND(at, value, offset)                                                                                        \
-    {at, at + 1, "send", NULL, "[[\"send\",1," #value "]]", "[[\"send\",1,[" #offset "," #value "]]]"}
+    {at, at + 1, "send", nullptr, "[[\"send\",1," #value "]]", "[[\"send\",1,[" #offset "," #value "]]]"}
 #define POLL(at, process, messages) {at, at + 1, "poll", process, "[[\"poll\"]]", "[[\"poll\",[[1," messages "]]]]"}
 
 static void test_logs_may_be_polled_by_many(void **state) {
     EXPECT(check_log, VERDICT_VALID, "2 messages, polled 3 times", 0, SEND(0, 7, 0), SEND(2, 8, 3),
            POLL(4, "p1", "[[0,7]]"), POLL(6, "p1", "[[3,8]]"), POLL(8, "p2", "[[0,7]]"));
     EXPECT(check_log, VERDICT_VALID, "", 0, SEND(0, 7, 0), SEND(2, 8, 3), POLL(4, "p1", "[[0,7],[3,8]]"),
-           {6, 7, "assign", "p1", "[2]", "[2]"}, POLL(8, "p1", "[[0,7]]"), {10, 11, "crash", "p1", "null", NULL});
+           {6, 7, "assign", "p1", "[2]", "[2]"}, POLL(8, "p1", "[[0,7]]"), {10, 11, "crash", "p1", "null", nullptr});
     EXPECT(check_log, VERDICT_VALID, "", 0, SEND(0, 7, 0), SEND(2, 8, 3), {4, 5, "subscribe", "p1", "[1]", "[1]"},
            POLL(6, "p1", "[[3,8]]"), POLL(8, "p1", "[[0,7]]"));
     /* JSON has only strings as keys of maps. */
@@ -327,12 +328,12 @@ static void test_a_log_names_the_anomaly(void **state) {
     EXPECT(check_log, VERDICT_INVALID, "garbage-read: operation 0 polled 7 from key 1, which nobody sent", 1,
            POLL(4, "p1", "[[1,7]]"));
     EXPECT(check_log, VERDICT_INVALID, "G1a: operation 1 polled 7 from key 1, which was not sent: operation 0 failed",
-           2, {0, 1, "send", NULL, "[[\"send\",1,7]]", NULL, .failed = true}, POLL(4, "p1", "[[1,7]]"));
+           2, {0, 1, "send", nullptr, "[[\"send\",1,7]]", nullptr, .failed = true}, POLL(4, "p1", "[[1,7]]"));
     EXPECT(check_log, VERDICT_INVALID,
            "lost-write: no poll returned 7 of key 1, which operation 0 had sent, but operation 2 polled 8, which comes",
            3, SEND(0, 7, 0), SEND(2, 8, 1), POLL(4, "p1", "[[1,8]]"));
     EXPECT(check_log, VERDICT_INVALID, "precommitted-read: operation 0 polled 7 from key 1, which it sent itself", 1,
-           {0, 1, "txn", NULL, "[[\"send\",1,7],[\"poll\"]]", "[[\"send\",1,[0,7]],[\"poll\",[[1,[[0,7]]]]]]"});
+           {0, 1, "txn", nullptr, "[[\"send\",1,7],[\"poll\"]]", "[[\"send\",1,[0,7]],[\"poll\",[[1,[[0,7]]]]]]"});
 }
 
 static void test_a_log_has_messages_in_the_order_of_their_sender(void **state) {
@@ -341,7 +342,7 @@ static void test_a_log_has_messages_in_the_order_of_their_sender(void **state) {
            {0, 1, "send", "p1", "[[\"send\",1,7]]", "[[\"send\",1,[5,7]]]"},
            {2, 3, "send", "p1", "[[\"send\",1,8]]", "[[\"send\",1,[3,8]]]"});
     EXPECT(check_log, VERDICT_INVALID, "int-nonmonotonic-send: client 0 sent 7 to key 1 and then 8", 1,
-           {0, 1, "send", NULL, "[[\"send\",1,7],[\"send\",1,8]]", "[[\"send\",1,[5,7]],[\"send\",1,[3,8]]]"});
+           {0, 1, "send", nullptr, "[[\"send\",1,7],[\"send\",1,8]]", "[[\"send\",1,[5,7]],[\"send\",1,[3,8]]]"});
 }
 
 static void test_transactions_cannot_poll_each_others_messages(void **state) {
@@ -354,10 +355,10 @@ static void test_transactions_cannot_poll_each_others_messages(void **state) {
 /* What they were told counts, too. */
 static void test_operations_of_a_log_may_end_without_success(void **state) {
     const char *sends = "[[\"send\",1,7],[\"send\",2,8]]", *partial_result = "[[\"send\",1,[0,7]],[\"send\",2,8]]";
-    EXPECT(check_log, VERDICT_VALID, "", 0, {0, 1, "send", NULL, sends, partial_result, .info = true}, SEND(2, 9, 0),
+    EXPECT(check_log, VERDICT_VALID, "", 0, {0, 1, "send", nullptr, sends, partial_result, .info = true}, SEND(2, 9, 0),
            POLL(4, "p1", "[[0,9]]"));
     EXPECT(check_log, VERDICT_INVALID, "inconsistent-offsets: offset 0 has 7 of key 1", 3,
-           {0, 1, "send", NULL, sends, partial_result, .info = true}, SEND(2, 9, 0),
+           {0, 1, "send", nullptr, sends, partial_result, .info = true}, SEND(2, 9, 0),
            {4, 5, "poll", "p1", "[[\"poll\"]]", "[[\"poll\",[[2,[[0,8]]]]]]"});
     EXPECT(check_log, VERDICT_INVALID, "poll-skip: client 149 polled 7 from key 1 and then 9, but not 8 between them",
            0, SEND(0, 7, 0), SEND(2, 8, 1), SEND(4, 9, 2), POLL(6, "p1", "[[0,7]]"),
@@ -394,12 +395,12 @@ static void test_an_unseen_message_is_lost_only_if_a_poll_came_to_the_end(void *
 
 static void test_a_log_that_cannot_be_judged_is_unknown(void **state) {
     EXPECT(check_log, VERDICT_UNKNOWN, "no poll returned 7", 0, SEND(0, 7, 0));
-    EXPECT(check_log, VERDICT_UNKNOWN, "no polled messages", 0, POLL(0, NULL, "[]"));
+    EXPECT(check_log, VERDICT_UNKNOWN, "no polled messages", 0, POLL(0, nullptr, "[]"));
     EXPECT(check_log, VERDICT_UNKNOWN, "operation 1 (send) sends a message that was sent before", 1, SEND(0, 7, 0),
            SEND(2, 7, 1));
     EXPECT(check_log, VERDICT_UNKNOWN, "operation 0 (poll) does not have a valid list of steps", 1,
-           {0, 1, "poll", NULL, "[[\"poll\"]]", "[[\"peek\"]]"});
-    EXPECT(check_log, VERDICT_UNKNOWN, "operation 0 is `seek`, which", 1, {0, 1, "seek", NULL, "null", "null"});
+           {0, 1, "poll", nullptr, "[[\"poll\"]]", "[[\"peek\"]]"});
+    EXPECT(check_log, VERDICT_UNKNOWN, "operation 0 is `seek`, which", 1, {0, 1, "seek", nullptr, "null", "null"});
 }
 
 int main(void) {
@@ -426,5 +427,5 @@ int main(void) {
         cmocka_unit_test(test_watches_agree_with_the_oracle),
     };
     checks_use_work_clock(true);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -21,7 +21,7 @@
 
 static struct check_result check(const struct history *h, enum transactions_workload w, const char *model) {
     struct check_result r;
-    check_transactions(h, w, model, NULL, &r);
+    check_transactions(h, w, model, nullptr, &r);
     assert_string_equal(r.name, w == LISTS ? "list-append" : "rw-register");
     expect_well_formed(h, &r);
     return r;
@@ -61,7 +61,7 @@ static bool nothing_succeeded(const struct history *h) {
 }
 
 static void agrees(enum transactions_workload w, const char *model, uint32_t count, uint32_t unknown_percent_max) {
-    struct agreement a = {0};
+    struct agreement a = {};
     for (uint32_t seed = first_seed(); seed < first_seed() + count; seed++) {
         struct prng p;
         prng_seed(&p, seed, 7);
@@ -94,7 +94,7 @@ static void test_registers_agree_with_the_oracle(void **state) {
 static void test_causal_and_sequential_agree_with_the_oracle(void **state) {
     static const char *const weak[] = {"causal", "causal-memory", "causal-convergence", "sequential"};
     for (size_t m = 0; m < 4; m++) {
-        struct agreement a = {0};
+        struct agreement a = {};
         uint32_t count = rounds(50000) / 4;
         for (uint32_t seed = first_seed(); seed < first_seed() + count; seed++) {
             struct prng p;
@@ -148,7 +148,7 @@ struct example {
 };
 
 static const struct example examples[] = {
-    {LISTS, "ax1 ay1; ax2 ay2; rx1.2 ry2.1", "G0", "read-uncommitted", NULL},
+    {LISTS, "ax1 ay1; ax2 ay2; rx1.2 ry2.1", "G0", "read-uncommitted", nullptr},
     {LISTS, "!ax1; rx1", "G1a", "read-committed", "read-uncommitted"},
     {LISTS, "ax1 ax2; rx1", "G1b", "read-committed", "read-uncommitted"},
     {LISTS, "ax1 ry1; ay1 rx1", "G1c", "read-committed", "read-uncommitted"},
@@ -162,9 +162,9 @@ static const struct example examples[] = {
     {LISTS, "rx1 rx; ax1", "internal", "snapshot-isolation", "read-committed"},
     {LISTS, "rx1 ax1", "future-read", "read-committed", "read-uncommitted"},
     {LISTS, "!ax1; ax2; rx1.2", "dirty-update", "read-committed", "read-uncommitted"},
-    {LISTS, "ax1; rx1.1", "duplicate-elements", "read-uncommitted", NULL},
-    {LISTS, "ax1; rx9", "garbage-read", "read-uncommitted", NULL},
-    {LISTS, "ax1 ax2; rx2", "torn-writes", "read-uncommitted", NULL},
+    {LISTS, "ax1; rx1.1", "duplicate-elements", "read-uncommitted", nullptr},
+    {LISTS, "ax1; rx9", "garbage-read", "read-uncommitted", nullptr},
+    {LISTS, "ax1 ax2; rx2", "torn-writes", "read-uncommitted", nullptr},
     {LISTS, "ax1; ax2; rx1; rx2", "incompatible-order", "read-committed", "read-uncommitted"},
     {LISTS, "1@0-10 ax1; 2@1-50 rx2.1; 1@20-30 ax2", "G0-process", "strong-session-read-uncommitted", "serializable"},
     {LISTS, "1@0-10 rx1; 1@20-30 ax1", "G1c-process", "strong-session-read-committed", "serializable"},
@@ -193,7 +193,7 @@ static const struct example examples[] = {
     {REGISTERS, "rx wx1; rx wx2", "lost-update", "snapshot-isolation", "strong-read-committed"},
     {REGISTERS, "wx1 rx2; wx2", "internal", "snapshot-isolation", "repeatable-read"},
     {REGISTERS, "rx1 wx1", "future-read", "read-committed", "read-uncommitted"},
-    {REGISTERS, "rx9; wx1", "garbage-read", "read-uncommitted", NULL},
+    {REGISTERS, "rx9; wx1", "garbage-read", "read-uncommitted", nullptr},
     {REGISTERS, "1@0-10 wx1; 1@20-30 rx", "G-single-item-process", "strong-session-snapshot-isolation", "serializable"},
     {REGISTERS, "1@0-10 wx1; 2@20-30 wx2; 3@40-50 rx1", "G-single-item-realtime", "strong-snapshot-isolation",
      "strong-session-serializable"},
@@ -203,13 +203,13 @@ static const struct example examples[] = {
 /* A pattern, the weakest causal model that it breaks, and one that holds or NULL. The last ones are from Bouajjani et
  * al. (POPL 2017), figure 3. */
 static const struct example patterns[] = {
-    {REGISTERS, "1@0-9 rx1; 1@20-30 wy1; 2@1-9 ry1; 2@20-30 wx1", "CyclicCO", "causal", NULL},
-    {REGISTERS, "1@0-9 wx1; 1@20-30 wy1; 2@1-9 ry1; 2@20-30 rx", "WriteCOInitRead", "causal", NULL},
-    {REGISTERS, "1@0-9 wx1; 1@10-12 wx2; 1@20-30 wy1; 2@1-9 ry1; 2@20-30 rx1", "WriteCORead", "causal", NULL},
-    {REGISTERS, "wx1 wy1; wx2 wy2; rx1 ry2", "CyclicCF", "causal", NULL},
-    {REGISTERS, "rx9; wx1", "garbage-read", "causal", NULL},
-    {REGISTERS, "!wx1; rx1", "G1a", "causal", NULL},
-    {REGISTERS, "wx1 wx2; rx1", "G1b", "causal", NULL},
+    {REGISTERS, "1@0-9 rx1; 1@20-30 wy1; 2@1-9 ry1; 2@20-30 wx1", "CyclicCO", "causal", nullptr},
+    {REGISTERS, "1@0-9 wx1; 1@20-30 wy1; 2@1-9 ry1; 2@20-30 rx", "WriteCOInitRead", "causal", nullptr},
+    {REGISTERS, "1@0-9 wx1; 1@10-12 wx2; 1@20-30 wy1; 2@1-9 ry1; 2@20-30 rx1", "WriteCORead", "causal", nullptr},
+    {REGISTERS, "wx1 wy1; wx2 wy2; rx1 ry2", "CyclicCF", "causal", nullptr},
+    {REGISTERS, "rx9; wx1", "garbage-read", "causal", nullptr},
+    {REGISTERS, "!wx1; rx1", "G1a", "causal", nullptr},
+    {REGISTERS, "wx1 wx2; rx1", "G1b", "causal", nullptr},
     {REGISTERS, "1@0-9 wx1; 1@20-30 rx2; 2@1-9 wx2; 2@20-30 rx1", "CyclicCF", "causal-convergence", "causal-memory"},
     {REGISTERS, "1@0-9 wx1; 2@1-9 wx2; 2@20-30 rx1; 2@40-50 rx2", "CyclicHB", "causal-memory", "causal"},
     {REGISTERS, "1@0-1 wz1; 1@2-3 wx1; 1@4-5 wy1; 2@1-2 wx2; 2@3-4 rz; 2@6-7 ry1; 2@8-9 rx2", "WriteHBInitRead",
@@ -243,7 +243,7 @@ static void show(const struct example *e, const char *model) {
 }
 
 static void test_each_anomaly_is_named(void **state) {
-    for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) show(&examples[i], NULL);
+    for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) show(&examples[i], nullptr);
 }
 
 static void test_each_causal_pattern_is_named(void **state) {
@@ -268,7 +268,7 @@ static void test_what_is_right_is_valid(void **state) {
     };
     for (size_t i = 0; i < sizeof right / sizeof *right; i++) {
         struct history *h = transactions_by_hand(right[i].history, right[i].w);
-        struct check_result r = check(h, right[i].w, NULL);
+        struct check_result r = check(h, right[i].w, nullptr);
         if (r.verdict != VERDICT_VALID) fail_msg("%s: %s, %s", right[i].history, verdict_name(r.verdict), r.detail);
         check_result_free(&r);
         history_free(h);
@@ -277,7 +277,7 @@ static void test_what_is_right_is_valid(void **state) {
 
 static void test_a_cycle_is_described(void **state) {
     struct history *h = transactions_by_hand("1@0-10 ax3 ay1; 2@20-30 rx3 ax4; 3@40-50 ry", LISTS);
-    struct check_result r = check(h, LISTS, NULL);
+    struct check_result r = check(h, LISTS, nullptr);
     assert_string_equal(r.detail,
                         "G-single-item-realtime: not strong-snapshot-isolation; at most strong-read-committed or "
                         "strong-session-serializable");
@@ -306,7 +306,7 @@ static void test_an_allowed_anomaly_is_not_given_as_a_reason(void **state) {
 static void test_an_order_by_time_is_described_with_its_witnesses(void **state) {
     struct history *h =
         transactions_by_hand("1@0-10 wx1; 2@5-50 wx2; 3@20-30 rx1; 4@60-70 rx2; 5@80-90 rx1", REGISTERS);
-    struct check_result r = check(h, REGISTERS, NULL);
+    struct check_result r = check(h, REGISTERS, nullptr);
     assert_int_equal(r.verdict, VERDICT_INVALID);
     assert_non_null(strstr(r.explanation, "(in that order: operation 0, which had 1, ended before operation 3 began, "
                                           "which had 2)"));
@@ -318,14 +318,14 @@ static void test_what_does_not_fit_is_unknown(void **state) {
     static const char *const odd[] = {"ax1; ax1; rx1.1", "!ax1"};
     for (size_t i = 0; i < sizeof odd / sizeof *odd; i++) {
         struct history *h = transactions_by_hand(odd[i], LISTS);
-        struct check_result r = check(h, LISTS, NULL);
+        struct check_result r = check(h, LISTS, nullptr);
         result_require_evidence(&r);
         assert_int_equal(r.verdict, VERDICT_UNKNOWN);
         check_result_free(&r);
         history_free(h);
     }
     struct history *h = transactions_by_hand("wx1; rx1", REGISTERS);
-    struct check_result r = check(h, LISTS, NULL);
+    struct check_result r = check(h, LISTS, nullptr);
     assert_int_equal(r.verdict, VERDICT_UNKNOWN);
     assert_non_null(strstr(r.detail, "operation 0 has a part that is not [f, key, value]"));
     check_result_free(&r);
@@ -342,9 +342,9 @@ static void test_plain_operations_are_transactions_of_one(void **state) {
                                "{\"process\":1,\"type\":\"ok\",\"f\":\"txn\",\"value\":[[\"r\",\"x\",null]]}\n";
     struct history *h = history_new();
     struct import_result imported;
-    struct error e = {{0}};
+    struct error e = {};
     assert_int_equal(history_import(bytes_str(text), "text", FORMAT_JSONL, h, &imported, &e), 0);
-    struct check_result r = check(h, REGISTERS, NULL);
+    struct check_result r = check(h, REGISTERS, nullptr);
     assert_int_equal(r.verdict, VERDICT_INVALID);
     assert_true(names(r.detail, "G-single-item-realtime"));
     check_result_free(&r);
@@ -357,28 +357,28 @@ static void test_plain_operations_are_transactions_of_one(void **state) {
 /* An answer without all steps says nothing of the others: they may have been read or written, or not. */
 static void test_an_answer_that_lacks_steps_is_not_valid(void **state) {
     struct history *h = transactions_by_hand("1@0-10 ax1; 2@20-30 rx1 ry; 3@40-50 rx1 rx1", LISTS);
-    struct check_result r = check(h, LISTS, NULL);
+    struct check_result r = check(h, LISTS, nullptr);
     assert_int_equal(r.verdict, VERDICT_VALID);
     check_result_free(&r);
     struct value whole = h->result[1];
     h->result[1].size = 1;
-    r = check(h, LISTS, NULL);
+    r = check(h, LISTS, nullptr);
     assert_int_equal(r.verdict, VERDICT_UNKNOWN);
     assert_string_equal(r.detail, "operation 1 asked for 2 steps, but its answer has 1");
     check_result_free(&r);
     h->result[1] = VALUE_OF_NIL;
-    r = check(h, LISTS, NULL);
+    r = check(h, LISTS, nullptr);
     assert_string_equal(r.detail, "operation 1 asked for 2 steps, but its answer has 0");
     check_result_free(&r);
     h->result[0] = VALUE_OF_NIL; /* it only wrote, so there is nothing to answer */
     h->result[1] = whole;
-    r = check(h, LISTS, NULL);
+    r = check(h, LISTS, nullptr);
     assert_int_equal(r.verdict, VERDICT_VALID);
     check_result_free(&r);
     history_free(h);
     h = transactions_by_hand("1@0-10 ax1; 2@20-30 rx ry; 3@40-50 rx1 ry", LISTS);
     h->result[2].size = 1;
-    r = check(h, LISTS, NULL);
+    r = check(h, LISTS, nullptr);
     assert_int_equal(r.verdict, VERDICT_INVALID);
     check_result_free(&r);
     history_free(h);
@@ -391,11 +391,11 @@ static void judged(enum special which, const char *text, enum verdict verdict, c
     struct history *h = transactions_by_hand(text, w);
     struct check_result r;
     if (which == BANK) {
-        check_bank(h, NULL, &r);
+        check_bank(h, nullptr, &r);
     } else if (which == LONG_FORK) {
-        check_long_fork(h, NULL, &r);
+        check_long_fork(h, nullptr, &r);
     } else {
-        check_sessions(h, w, NULL, &r);
+        check_sessions(h, w, nullptr, &r);
     }
     result_require_evidence(&r);
     if (r.verdict != verdict || !strstr(r.detail, detail))
@@ -419,7 +419,7 @@ static void test_bank_below_zero(void **state) {
     struct value micro = history_list(h, part, 3), list = history_list(h, &micro, 1);
     history_complete(h, history_invoke(h, 0, 0, 1, NODE_NONE, OP_TXN, NO_STRING, list), 5, OP_OK, list, NO_STRING);
     struct check_result result;
-    check_bank(h, NULL, &result);
+    check_bank(h, nullptr, &result);
     assert_int_equal(result.verdict, VERDICT_INVALID);
     assert_string_equal(result.detail, "operation 0 read -5 from account 1, which is negative");
     check_result_free(&result);
@@ -465,7 +465,7 @@ static void test_sessions_agree_with_the_oracle(void **state) {
                 history_free(h);
                 continue;
             }
-            check_sessions(h, w, NULL, &r);
+            check_sessions(h, w, nullptr, &r);
             bool holds = oracle_sessions(h, w);
             if (r.verdict == VERDICT_UNKNOWN || (r.verdict == VERDICT_VALID) != holds) {
                 print_history(h);
@@ -491,7 +491,7 @@ static void test_larger_histories(void **state) {
                                             .info_ppm = 20000,
                                             .stale = stale};
                 struct history *h = bench_history(&shape, seed);
-                struct check_result r = check(h, registers ? REGISTERS : LISTS, NULL);
+                struct check_result r = check(h, registers ? REGISTERS : LISTS, nullptr);
                 if (r.verdict != (stale ? VERDICT_INVALID : VERDICT_VALID))
                     fail_msg("seed %u, %s, stale %d: %s", (unsigned)seed, r.name, stale, r.detail);
                 assert_true(r.ops_count < 16);
@@ -507,12 +507,12 @@ static void test_the_budget_holds(void **state) {
     struct history *h = bench_history(&shape, 1);
     struct check_result r;
     struct check_options small = {.memory_bytes_max = 100000};
-    check_transactions(h, LISTS, NULL, &small, &r);
+    check_transactions(h, LISTS, nullptr, &small, &r);
     assert_int_equal(r.verdict, VERDICT_UNKNOWN);
     assert_string_equal(r.detail, "the memory limit was reached");
     check_result_free(&r);
     struct check_options ample = {.memory_bytes_max = 64u << 20};
-    check_transactions(h, LISTS, NULL, &ample, &r);
+    check_transactions(h, LISTS, nullptr, &ample, &r);
     assert_int_equal(r.verdict, VERDICT_VALID);
     check_result_free(&r);
     history_free(h);
@@ -542,5 +542,5 @@ int main(void) {
         cmocka_unit_test(test_registers_agree_with_the_oracle),
     };
     checks_use_work_clock(true);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -99,7 +99,7 @@ static struct history *history_with_snapshots(uint64_t seed, uint32_t transactio
 
 static void expect(const struct history *h, const char *model, enum verdict verdict, uint64_t seed) {
     struct check_result r;
-    check_transactions(h, TRANSACTIONS_LIST_APPEND, model, NULL, &r);
+    check_transactions(h, TRANSACTIONS_LIST_APPEND, model, nullptr, &r);
     expect_well_formed(h, &r);
     if (r.verdict != verdict)
         fail_msg("seed %ju, %s: %s: %s", (uintmax_t)seed, model, verdict_name(r.verdict), r.detail);
@@ -151,7 +151,7 @@ static struct history *history_without_read_appends(uint64_t seed) {
     prng_seed(&p, seed, 2);
     uint32_t shared = (uint32_t)prng_between(&p, 2, 8), read_ppm = (uint32_t)prng_between(&p, 100000, 350000);
     for (uint32_t txn = 0; txn < FEW; txn++) {
-        struct buffer words = {0};
+        struct buffer words = {};
         for (uint32_t other = 0; other < FEW; other++)
             if (other != txn && prng_chance(&p, read_ppm)) buffer_printf(&words, "r%c ", 'a' + other);
         for (uint32_t key = 0; key < shared; key++)
@@ -213,5 +213,5 @@ int main(void) {
         cmocka_unit_test(the_search_agrees_with_trying_all_orders),
     };
     checks_use_work_clock(true);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

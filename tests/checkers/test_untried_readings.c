@@ -40,8 +40,8 @@ static harrow_result *check(void *context, harrow_history *h, uint64_t deadline_
 
 static void expect_withheld(const char *file, int first_verdict, const struct library_steps *steps, const char *why) {
     harrow_history *h = harrow_history_new();
-    if (harrow_history_import(h, file, strlen(file), NULL)) fail_msg("%s", harrow_history_error(h));
-    harrow_result *r = check(NULL, h, 0);
+    if (harrow_history_import(h, file, strlen(file), nullptr)) fail_msg("%s", harrow_history_error(h));
+    harrow_result *r = check(nullptr, h, 0);
     assert_int_equal(harrow_result_verdict(r), first_verdict);
 
     library_review(h, steps, DEADLINE_MS, r);
@@ -70,5 +70,5 @@ int main(void) {
         cmocka_unit_test(withholds_the_verdict_if_the_time_runs_out),
     };
     checks_use_work_clock(true);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -21,7 +21,7 @@
 /* `says` has to be in the detail or, where the history may show more than one thing, in the explanation. */
 static void expect(const struct history *h, check_function *check, enum verdict verdict, const char *says) {
     struct check_result r;
-    check(h, NULL, &r);
+    check(h, nullptr, &r);
     result_require_evidence(&r);
     bool mentioned = !says || strstr(r.detail, says) || (r.explanation && strstr(r.explanation, says));
     if (r.verdict != verdict || !mentioned || strchr(r.detail, '\n')) {
@@ -55,7 +55,7 @@ static void agrees_with_oracle(check_function *check, const char *model, bool ex
         struct history *h = seed % 3 ? history_valid(&p, &shape) : history_random(&p, &shape, seed % 2 ? 8 : 100000);
         if (seed % 3) alter_reads(&p, h);
         struct check_result r;
-        check(h, NULL, &r);
+        check(h, nullptr, &r);
         bool wrong = false;
         if (r.verdict == VERDICT_INVALID) {
             wrong = oracle_linearizable(h, model, TOUCHING_OF_ONE_PROCESS);
@@ -196,7 +196,7 @@ static void append_finds_disorder(void **state) {
 }
 
 static void append_finds_divergence(void **state) {
-    append_finds(cut_before, true, NULL);
+    append_finds(cut_before, true, nullptr);
     struct history *h = history_new();
     add_op(h, 1, 0, 50, OP_APPEND, "x", INT(1), OP_OK, NIL);
     add_op(h, 2, 0, 50, OP_APPEND, "x", INT(2), OP_OK, NIL);
@@ -263,7 +263,7 @@ static void append_leaves_other_keys_alone(void **state) {
     add_op(h, 1, 20, 30, OP_READ, "x", NIL, OP_OK, history_list(h, (const struct value[]){INT(1)}, 1));
     add_op(h, 1, 40, 50, OP_WRITE, "y", INT(1), OP_OK, NIL);
     add_op(h, 1, 60, 70, OP_READ, "y", NIL, OP_OK, INT(7));
-    expect(h, check_append, VERDICT_VALID, NULL);
+    expect(h, check_append, VERDICT_VALID, nullptr);
     add_op(h, 1, 80, 90, OP_DELETE, "x", NIL, OP_OK, NIL);
     expect(h, check_append, VERDICT_UNKNOWN, "this check supports only append and read");
     history_free(h);
@@ -279,7 +279,7 @@ static void counter_finds_lost_and_doubled_adds(void **state) {
         h->result[final] = INT(value + 1);
         expect(h, check_counter, VERDICT_INVALID, "the adds that began before it ended total at most");
         h->result[final] = INT(value);
-        expect(h, check_counter, VERDICT_VALID, NULL);
+        expect(h, check_counter, VERDICT_VALID, nullptr);
         history_free(h);
     }
 }
@@ -293,7 +293,7 @@ static void counter_allows_for_info(void **state) {
     uint32_t read = add_op(h, 1, 20, 30, OP_READ, "c", NIL, OP_OK, INT(8));
     expect(h, check_counter, VERDICT_VALID, "4 adds, 1 read, 1 key");
     h->result[read] = INT(3);
-    expect(h, check_counter, VERDICT_VALID, NULL);
+    expect(h, check_counter, VERDICT_VALID, nullptr);
     h->result[read] = INT(2);
     expect(h, check_counter, VERDICT_INVALID, "key c: read by client 1 returned 2");
     h->result[read] = INT(9);
@@ -310,7 +310,7 @@ static void counter_reads_never_lose_an_add(void **state) {
     add_op(h, 2, 110, 120, OP_READ, "c", NIL, OP_OK, INT(5));
     expect(h, check_counter, VERDICT_INVALID, "client 2 had read 5 10 ns before it began");
     h->result[read] = INT(5);
-    expect(h, check_counter, VERDICT_VALID, NULL);
+    expect(h, check_counter, VERDICT_VALID, nullptr);
     history_free(h);
 }
 
@@ -320,11 +320,11 @@ static void counter_is_unknown_where_it_cannot_judge(void **state) {
     add_op(h, 1, 0, 10, OP_ADD, "c", INT(5), OP_OK, NIL);
     expect(h, check_counter, VERDICT_UNKNOWN, "key c: no read started after the last acknowledged adds");
     add_op(h, 1, 20, 30, OP_READ, "c", NIL, OP_OK, INT(5));
-    expect(h, check_counter, VERDICT_VALID, NULL);
+    expect(h, check_counter, VERDICT_VALID, nullptr);
     add_op(h, 1, 40, 50, OP_ADD, "c", INT(INT64_MAX), OP_OK, NIL);
     expect(h, check_counter, VERDICT_UNKNOWN, "sums that do not fit");
     h->argument[2] = INT(0);
-    expect(h, check_counter, VERDICT_VALID, NULL);
+    expect(h, check_counter, VERDICT_VALID, nullptr);
     add_op(h, 1, 60, 70, OP_WRITE, "c", INT(1), OP_OK, NIL);
     expect(h, check_counter, VERDICT_UNKNOWN, "operations other than add and read");
     history_free(h);
@@ -379,5 +379,5 @@ int main(void) {
         cmocka_unit_test(changes_that_nobody_read_are_a_remark_if_the_options_say_so),
     };
     checks_use_work_clock(true);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -97,7 +97,7 @@ static void parse_part(struct txn *t, char **at) {
 }
 
 struct history *transactions_by_hand(const char *text, enum transactions_workload w) {
-    struct txn txns[TXNS_MAX] = {0};
+    struct txn txns[TXNS_MAX] = {};
     uint32_t count = 0;
     char copy[512], *rest = copy;
     assert(strlen(text) < sizeof copy);
@@ -129,7 +129,7 @@ struct history *transactions_by_hand(const char *text, enum transactions_workloa
 
 static void random_plan(struct prng *p, struct txn *txns, uint32_t count) {
     uint32_t keys = (uint32_t)prng_between(p, 1, KEYS_MAX), processes = (uint32_t)prng_between(p, 1, 4);
-    uint64_t free_at[4] = {0};
+    uint64_t free_at[4] = {};
     int32_t value = 0;
     uint32_t writes_ppm = (uint32_t)prng_between(p, 200000, 800000);
     for (uint32_t i = 0; i < count; i++) {
@@ -165,7 +165,7 @@ static void execute(struct txn *t, struct db *snapshot, struct db *db, enum tran
 static void run_serial(struct prng *p, struct txn *txns, uint32_t count, bool strict, enum transactions_workload w) {
     uint64_t when[TXNS_MAX];
     bool done[TXNS_MAX] = {false};
-    struct db db = {0};
+    struct db db = {};
     for (uint32_t i = 0; i < count; i++)
         when[i] = strict ? prng_between(p, txns[i].begin * 100 + 1, txns[i].end * 100 + 2) : prng_below(p, 1000);
     for (uint32_t n = 0; n < count; n++) {
@@ -180,7 +180,7 @@ static void run_serial(struct prng *p, struct txn *txns, uint32_t count, bool st
 
 /* Each from a snapshot that may be old; writes are applied blindly, so that updates get lost, too. */
 static void run_snapshots(struct prng *p, struct txn *txns, uint32_t count, enum transactions_workload w) {
-    struct db states[TXNS_MAX + 1] = {0};
+    struct db states[TXNS_MAX + 1] = {};
     for (uint32_t i = 0; i < count; i++) {
         struct db snapshot = states[i - prng_below(p, i < 3 ? i + 1 : 3)];
         states[i + 1] = states[i];
@@ -190,8 +190,8 @@ static void run_snapshots(struct prng *p, struct txn *txns, uint32_t count, enum
 
 /* Each part for itself, in a random mixture. */
 static void run_mixed(struct prng *p, struct txn *txns, uint32_t count, enum transactions_workload w) {
-    struct db db = {0};
-    uint32_t at[TXNS_MAX] = {0}, left = 0;
+    struct db db = {};
+    uint32_t at[TXNS_MAX] = {}, left = 0;
     for (uint32_t i = 0; i < count; i++) left += txns[i].count;
     while (left) {
         uint32_t i = (uint32_t)prng_below(p, count);
@@ -224,7 +224,7 @@ void txns_spoil_a_read(struct prng *p, struct txn *txns, uint32_t count, enum tr
 }
 
 struct history *transactions_random(struct prng *p, enum transactions_workload w) {
-    struct txn txns[TXNS_MAX] = {0};
+    struct txn txns[TXNS_MAX] = {};
     uint32_t count = (uint32_t)prng_between(p, 2, 6);
     random_plan(p, txns, count);
     for (uint32_t i = 0; i < count; i++)
@@ -420,14 +420,14 @@ static bool some_versions(const struct oracle *o, struct versions *v, uint32_t k
 
 static bool holds(const struct oracle *o, const char *model) {
     if (strstr(model, "snapshot")) {
-        struct snapshots s = {0};
+        struct snapshots s = {};
         return some_commits(o, &s);
     }
     if (strstr(model, "committed") || o->repeatable) {
-        struct versions v = {0};
+        struct versions v = {};
         return some_versions(o, &v, 0, 0);
     }
-    struct db db = {0};
+    struct db db = {};
     return some_sequence(o, 0, &db);
 }
 
@@ -495,7 +495,7 @@ static bool some_order(const struct oracle *o, struct versions *v, uint32_t key)
 
 bool oracle_can_order(const struct history *h, enum transactions_workload w) {
     struct oracle o = {.w = w};
-    uint32_t writes[KEYS_MAX] = {0};
+    uint32_t writes[KEYS_MAX] = {};
     bool few = true;
     o.count = txns_from_history(h, o.txns);
     for (uint32_t i = 0; i < o.count; i++)
@@ -515,7 +515,7 @@ bool oracle_sessions(const struct history *h, enum transactions_workload w) {
             possible &= open || o.part_of[i] == (o.txns[i].status == OP_OK);
         }
         for (uint32_t key = 0; key < KEYS_MAX && possible && holds_for_all; key++) {
-            struct versions v = {0};
+            struct versions v = {};
             holds_for_all = some_order(&o, &v, key);
         }
         if (possible && holds_for_all) return true;

@@ -397,7 +397,7 @@ static void advance(struct store *s, struct client *c) {
 
 struct history *watch_random(struct prng *p, const struct stream_shape *shape) {
     struct store s = {.p = p, .shape = shape, .h = history_new(), .processes = shape->clients};
-    struct client clients[8] = {{0}};
+    struct client clients[8] = {};
     assert(shape->ops <= OPS_MAX && shape->clients <= 8 && shape->keys <= 4);
     for (uint32_t c = 0; c < shape->clients; c++) clients[c] = (struct client){.process = c, .next = 1};
     for (uint32_t step = 0; step < 5 * shape->ops; step++) advance(&s, &clients[prng_below(p, shape->clients)]);

@@ -10,9 +10,9 @@
 #include <cmocka.h>
 
 struct bytes format_exported(const struct history *h, enum history_format format) {
-    char *data = NULL;
+    char *data = nullptr;
     size_t size = 0;
-    struct error e = {{0}};
+    struct error e = {};
     FILE *out = open_memstream(&data, &size);
     assert_non_null(out);
     assert_int_equal(history_export(h, format, out, &e), 0);
@@ -26,14 +26,14 @@ void free_format_text(struct bytes text) {
 
 struct history *format_imported(const char *text, enum history_format format, struct import_result *result) {
     struct history *h = history_new();
-    struct error e = {{0}};
+    struct error e = {};
     if (history_import(bytes_str(text), "h", format, h, result, &e)) fail_msg("%s", e.text);
     return h;
 }
 
 /* What a text says, as JSON lines without times. */
 void assert_format_says(const char *text, enum history_format format, const char *lines) {
-    struct history *h = format_imported(text, format, NULL);
+    struct history *h = format_imported(text, format, nullptr);
     h->untimed = false; /* the mark that qualifies the times goes with them */
     struct bytes said = format_exported(h, FORMAT_JSONL);
     char *plain = xmalloc(said.size + 1), *at = plain;

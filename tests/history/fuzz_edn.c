@@ -11,15 +11,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void comes_back_equal(const struct history *h, enum history_format format) {
     static struct history *again;
-    struct error e = {{0}};
-    char *text = NULL;
+    struct error e = {};
+    char *text = nullptr;
     size_t size = 0;
     if (!again) again = history_new();
     FILE *out = open_memstream(&text, &size);
     int rc = history_export(h, format, out, &e);
     fclose(out);
     assert(rc == 0);
-    rc = history_import(bytes_of(text, size), "exported", format, again, NULL, &e);
+    rc = history_import(bytes_of(text, size), "exported", format, again, nullptr, &e);
     if (rc || !histories_equal(h, again, &e)) fprintf(stderr, "%s\n%.*s", e.text, (int)size, text);
     assert(rc == 0 && histories_equal(h, again, &e));
     free(text);
@@ -36,10 +36,10 @@ static enum history_format choose(uint8_t byte) {
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     static struct history *h;
-    struct error e = {{0}};
+    struct error e = {};
     if (!h) h = history_new();
     if (size == 0) return 0;
-    if (history_import(bytes_of(data + 1, size - 1), "input", choose(data[0]), h, NULL, &e)) {
+    if (history_import(bytes_of(data + 1, size - 1), "input", choose(data[0]), h, nullptr, &e)) {
         assert(e.text[0]);
         return 0;
     }

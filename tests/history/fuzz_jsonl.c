@@ -12,8 +12,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static void strict_says_the_same(const uint8_t *data, size_t size, const struct history *quick,
                                  const struct error *refused) {
     static struct history *strict;
-    struct buffer blanked = {0};
-    struct error e = {0};
+    struct buffer blanked = {};
+    struct error e = {};
     if (!strict) strict = history_new();
     bool may_be_utf16 = memchr(data, 0, size) || (size && data[0] >= 0xfe), may_be_gzip = size && data[0] == 0x1f;
     if (may_be_utf16 || may_be_gzip) return; /* blanks would damage it */
@@ -22,7 +22,7 @@ static void strict_says_the_same(const uint8_t *data, size_t size, const struct 
         if (begins && data[i] == '{') buffer_append(&blanked, " ", 1);
         buffer_append(&blanked, data + i, 1);
     }
-    int rc = history_import(bytes_of(blanked.data, blanked.size), "input", FORMAT_JSONL, strict, NULL, &e);
+    int rc = history_import(bytes_of(blanked.data, blanked.size), "input", FORMAT_JSONL, strict, nullptr, &e);
     assert((rc == 0) == (refused->text[0] == 0) && strcmp(e.text, refused->text) == 0);
     if (rc == 0 && !histories_equal(quick, strict, &e)) {
         fprintf(stderr, "%s\n", e.text);
@@ -33,24 +33,24 @@ static void strict_says_the_same(const uint8_t *data, size_t size, const struct 
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     static struct history *h, *again;
-    struct error e = {0};
+    struct error e = {};
     if (!h) {
         h = history_new();
         again = history_new();
     }
-    int refused = history_import(bytes_of(data, size), "input", FORMAT_JSONL, h, NULL, &e);
+    int refused = history_import(bytes_of(data, size), "input", FORMAT_JSONL, h, nullptr, &e);
     strict_says_the_same(data, size, h, &e);
     if (refused) {
         assert(e.text[0]);
         return 0;
     }
-    char *text = NULL;
+    char *text = nullptr;
     size_t text_size = 0;
     FILE *out = open_memstream(&text, &text_size);
     int rc = history_export(h, FORMAT_JSONL, out, &e);
     fclose(out);
     assert(rc == 0);
-    rc = history_import(bytes_of(text, text_size), "exported", FORMAT_JSONL, again, NULL, &e);
+    rc = history_import(bytes_of(text, text_size), "exported", FORMAT_JSONL, again, nullptr, &e);
     assert(rc == 0);
     assert(histories_equal(h, again, &e));
     free(text);

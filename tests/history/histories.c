@@ -85,7 +85,7 @@ static void random_aside(struct random_history *r) {
                            .text = prng_below(&r->prng, 2) ? random_text(r) : NO_STRING};
         history_sample(r->h, s);
     } else if (r->fault == UINT32_MAX) {
-        const char *detail = prng_below(&r->prng, 2) ? "n1 | n2 n3" : NULL;
+        const char *detail = prng_below(&r->prng, 2) ? "n1 | n2 n3" : nullptr;
         r->fault = history_fault_start(r->h, r->now_ns, "partition halves", detail, "#aa0000");
     } else {
         history_fault_end(r->h, r->fault, r->now_ns, prng_next(&r->prng), UINT64_MAX);
@@ -128,7 +128,7 @@ static const char *invocations_differ(const struct history *a, const struct hist
     if (a->intended_ns[op] != b->intended_ns[op]) return "intended_ns";
     if (a->invoke_ns[op] != b->invoke_ns[op]) return "invoke_ns";
     if (a->final_phase[op] != b->final_phase[op]) return "final_phase";
-    return NULL;
+    return nullptr;
 }
 
 static const char *completions_differ(const struct history *a, const struct history *b, uint32_t op) {
@@ -136,7 +136,7 @@ static const char *completions_differ(const struct history *a, const struct hist
     if (a->complete_ns[op] != b->complete_ns[op]) return "complete_ns";
     if (!same_value(a, a->result[op], b, b->result[op])) return "result";
     if (!same_text(a, a->error[op], b, b->error[op])) return "error";
-    return NULL;
+    return nullptr;
 }
 
 bool history_begins_with(const struct history *a, const struct history *b, uint32_t count, struct error *why) {

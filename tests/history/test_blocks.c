@@ -29,7 +29,7 @@ static int set_up(void **state) {
 
 static int tear_down(void **state) {
     history_free(h);
-    node_names_use(&(struct services){0});
+    node_names_use(&(struct services){});
     return 0;
 }
 
@@ -154,5 +154,5 @@ int main(void) {
         TEST(each_service_has_its_own_blocks_and_leader),
         TEST(faults_that_do_not_fit_share_a_block),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -46,7 +46,7 @@ static void measure(uint32_t clients) {
 }
 
 static void run(struct load l) {
-    uint64_t free_at[CLIENTS_MAX] = {0};
+    uint64_t free_at[CLIENTS_MAX] = {};
     history_clear(h);
     for (uint64_t due = 0; due < MAIN_MS; due += l.every) {
         uint32_t client = 0;
@@ -311,5 +311,5 @@ int main(void) {
         TEST(a_short_fault_counts_only_its_own_time),
         TEST(any_percentile_has_the_nearest_rank),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

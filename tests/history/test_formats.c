@@ -45,7 +45,7 @@ static bool identical(const struct history *a, const struct history *b) {
 
 /* A blank before a line is no usual line: the strict reader takes it. */
 static struct bytes blanks_before_lines(struct bytes text) {
-    struct buffer out = {0};
+    struct buffer out = {};
     for (size_t i = 0; i < text.size; i++) {
         if (i == 0 || text.data[i - 1] == '\n') buffer_append(&out, " ", 1);
         buffer_append(&out, text.data + i, 1);
@@ -56,8 +56,8 @@ static struct bytes blanks_before_lines(struct bytes text) {
 
 static void assert_readers_agree(struct bytes text) {
     struct history *quick = history_new(), *strict = history_new();
-    struct error a = {{0}}, b = {{0}};
-    struct import_result r = {0}, s = {0};
+    struct error a = {}, b = {};
+    struct import_result r = {}, s = {};
     struct bytes blanked = blanks_before_lines(text);
     uint8_t *exact = xmalloc(text.size); /* so that a sanitizer sees a look beyond it */
     if (text.size) memcpy(exact, text.data, text.size);
@@ -101,7 +101,7 @@ static void the_quick_reader_of_lines_agrees_with_the_strict_one(void **state) {
         random_history_extend(&r, (uint32_t)prng_below(&p, 40));
         struct bytes text = format_exported(h, FORMAT_JSONL);
         for (uint32_t damages = 0; damages < 12; damages++) {
-            struct buffer copy = {0};
+            struct buffer copy = {};
             buffer_append(&copy, text.data, text.size);
             for (uint32_t i = 0; i < damages / 3; i++) damage(&p, &copy);
             assert_readers_agree(bytes_of(copy.data, copy.size));
@@ -172,7 +172,7 @@ static void edge_cases_of_the_fast_path_mean_the_same_to_both_readers(void **sta
         "{}",
     };
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
-        struct buffer text = {0}; /* with a line behind it: the last line of a text is never taken for usual */
+        struct buffer text = {}; /* with a line behind it: the last line of a text is never taken for usual */
         buffer_printf(&text, "%s\n{\"process\":9,\"type\":\"invoke\",\"f\":\"read\",\"key\":\"k\"}\n", texts[i]);
         assert_readers_agree(bytes_of(text.data, text.size));
         buffer_free(&text);
@@ -182,11 +182,11 @@ static void edge_cases_of_the_fast_path_mean_the_same_to_both_readers(void **sta
 static void short_texts_that_resemble_one_another_stay_apart(void **state) {
     static const char *const names[] = {"a", "aa", "aaa", "aaaa", "aaaaa", "aaaaaaaa", "aaaaaaaaa", "aba", "abba", ""};
     const uint32_t count = sizeof names / sizeof *names;
-    struct buffer text = {0};
+    struct buffer text = {};
     for (uint32_t i = 0; i < 2 * count; i++)
         buffer_printf(&text, "{\"process\":%u,\"type\":\"invoke\",\"f\":\"%s!\",\"key\":\"%s\"}\n", i, names[i % count],
                       names[i % count]);
-    struct history *h = format_imported((const char *)text.data, FORMAT_JSONL, NULL);
+    struct history *h = format_imported((const char *)text.data, FORMAT_JSONL, nullptr);
     for (uint32_t op = 0; op < 2 * count; op++) {
         char f[16];
         snprintf(f, sizeof f, "%s!", names[op % count]);
@@ -207,13 +207,13 @@ static void the_fast_path_accepts_any_order_and_spaces(void **state) {
         "\r\n\n"
         "{\"process\":1,\"type\":\"ok\",\"f\":\"cas\",\"value\":null,\"time\":123456789012345}",
     };
-    struct history *first = format_imported(texts[0], FORMAT_JSONL, NULL);
+    struct history *first = format_imported(texts[0], FORMAT_JSONL, nullptr);
     assert_int_equal(first->count, 1);
     assert_int_equal(first->complete_ns[0], 123456789012345);
     assert_int_equal(first->pool[first->argument[0].first + 1].integer, -2);
     for (size_t i = 1; i < sizeof texts / sizeof *texts; i++) {
-        struct error why = {{0}};
-        struct history *h = format_imported(texts[i], FORMAT_JSONL, NULL);
+        struct error why = {};
+        struct history *h = format_imported(texts[i], FORMAT_JSONL, nullptr);
         if (!histories_equal(first, h, &why)) fail_msg("text %d: %s", (int)i, why.text);
         history_free(h);
     }
@@ -237,7 +237,7 @@ static void *pour_in_pieces(void *ctx) {
         at += (size_t)n;
     }
     close(pour->fd);
-    return NULL;
+    return nullptr;
 }
 
 static void a_file_in_pieces_is_the_same_as_in_one(void **state) {
@@ -246,7 +246,7 @@ static void a_file_in_pieces_is_the_same_as_in_one(void **state) {
     random_history_start(&r, h, 5);
     random_history_extend(&r, 8000);
     for (enum history_format format = FORMAT_JSONL; format <= FORMAT_EDN; format++) {
-        struct error e = {{0}};
+        struct error e = {};
         struct import_result a, b;
         struct bytes text = format_exported(h, format);
         assert_true(text.size > 600000); /* more than the pieces that a file is read in */
@@ -255,10 +255,10 @@ static void a_file_in_pieces_is_the_same_as_in_one(void **state) {
         pthread_t thread;
         assert_int_equal(pipe(ends), 0);
         struct pour pour = {.fd = ends[1], .text = text, .seed = format};
-        assert_int_equal(pthread_create(&thread, NULL, pour_in_pieces, &pour), 0);
+        assert_int_equal(pthread_create(&thread, nullptr, pour_in_pieces, &pour), 0);
         snprintf(path, sizeof path, "/dev/fd/%d", ends[0]);
         if (history_import_file(path, FORMAT_GUESS, many, &a, &e)) fail_msg("%s", e.text);
-        pthread_join(thread, NULL);
+        pthread_join(thread, nullptr);
         close(ends[0]);
         assert_int_equal(history_import(text, "h", format, one, &b, &e), 0);
         assert_int_equal(a.format, format);
@@ -303,9 +303,9 @@ static void what_edn_can_say_becomes_what_a_history_holds(void **state) {
     };
     for (size_t i = 0; i < sizeof values / sizeof *values; i++) {
         char text[200];
-        struct buffer json = {0};
+        struct buffer json = {};
         snprintf(text, sizeof text, "{:process 0 :type :invoke :f :write :value %s}", values[i].edn);
-        struct history *h = format_imported(text, FORMAT_EDN, NULL);
+        struct history *h = format_imported(text, FORMAT_EDN, nullptr);
         history_value_print(h, h->argument[0], &json);
         buffer_append(&json, "", 1);
         assert_string_equal((const char *)json.data, values[i].json);
@@ -325,7 +325,7 @@ static void what_edn_can_say_becomes_what_a_history_holds(void **state) {
 static void the_order_of_a_jepsen_history_counts_and_times_give_way(void **state) {
     static const char *const forms[] = {REGISTER, "[" REGISTER "]", "; a remark\n(" REGISTER ") ; end"};
     for (size_t i = 0; i < sizeof forms / sizeof *forms; i++) {
-        struct history *h = format_imported(forms[i], FORMAT_GUESS, NULL);
+        struct history *h = format_imported(forms[i], FORMAT_GUESS, nullptr);
         assert_int_equal(h->count, 3);
         static const uint64_t invoked[] = {10, 30, 33}, completed[] = {31, 32, 34};
         static const uint8_t status[] = {OP_INFO, OP_OK, OP_FAIL};
@@ -352,7 +352,7 @@ static void what_jepsens_nemesis_did_becomes_faults_and_notes(void **state) {
                                         NEMESIS(":stop-partition", "nil", "20")                    /**/
                                         NEMESIS(":start", "nil", "21")                             /**/
                                         NEMESIS(":bump-clock", "{:n1 5}", "22"),
-                                        FORMAT_EDN, NULL);
+                                        FORMAT_EDN, nullptr);
     assert_int_equal(h->count, 0);
     assert_int_equal(h->faults_count, 2);
     assert_string_equal(history_text(h, h->faults[0].name), "partition");
@@ -381,7 +381,7 @@ static void elles_transactions_need_neither_process_nor_function(void **state) {
 static void completions_alone_may_have_begun_at_any_time(void **state) {
     struct history *h = format_imported("{:type :ok :process 4 :value [[:append :x 1]] :time 10}\n"
                                         "{:type :ok :process 4 :value [[:r :x [1]]] :time 20}\n",
-                                        FORMAT_EDN, NULL);
+                                        FORMAT_EDN, nullptr);
     assert_int_equal(h->count, 2);
     for (uint32_t op = 0; op < 2; op++) {
         assert_int_equal(h->invoke_ns[op], 0);
@@ -427,7 +427,7 @@ static void pairs_are_keyed_only_if_what_was_read_names_the_key(void **state) {
         {SET_OF_PAIRS("nil", "#{[4 1]}"), false},
     };
     for (size_t i = 0; i < sizeof sets / sizeof *sets; i++) {
-        struct history *h = format_imported(sets[i].text, FORMAT_EDN, NULL);
+        struct history *h = format_imported(sets[i].text, FORMAT_EDN, nullptr);
         if ((h->key[0] != NO_STRING) != sets[i].keyed) fail_msg("%s", sets[i].text);
         history_free(h);
     }
@@ -437,18 +437,18 @@ static void a_cas_that_answers_false_did_not_happen(void **state) {
     struct history *h = format_imported(
         "{:process 0 :type :invoke :f :cas :value [1 2]}{:process 0 :type :ok :f :cas :value false}"
         "{:process 0 :type :invoke :f :cas :value [1 2]}{:process 0 :type :ok :f :cas :value [1 2] :result false}",
-        FORMAT_EDN, NULL);
+        FORMAT_EDN, nullptr);
     assert_int_equal(h->status[0], OP_FAIL);
     assert_int_equal(h->status[1], OP_FAIL);
     history_free(h);
     h = format_imported("{:process 0 :type :invoke :f :cas :value [false true]}"
                         "{:process 0 :type :ok :f :cas :value [false true] :result false}",
-                        FORMAT_EDN, NULL);
+                        FORMAT_EDN, nullptr);
     assert_int_equal(h->status[0], OP_OK); /* it returned the previous value */
     history_free(h);
     h = format_imported(
         "{:process 0 :type :invoke :f :cas :value [7 [1 2]]}{:process 0 :type :ok :f :cas :value [7 false]}",
-        FORMAT_EDN, NULL);
+        FORMAT_EDN, nullptr);
     assert_int_equal(h->status[0], OP_FAIL);
     history_free(h);
 }
@@ -457,7 +457,7 @@ static void an_exported_history_comes_back_equal_from_edn(void **state) {
     for (uint64_t seed = 0; seed < 200; seed++) {
         struct history *h = history_new(), *again = history_new();
         struct random_history r;
-        struct error e = {{0}}, why = {{0}};
+        struct error e = {}, why = {};
         struct import_result result;
         random_history_start(&r, h, first_seed() + seed);
         random_history_extend(&r, (uint32_t)(seed * 3));
@@ -485,7 +485,7 @@ static void edn_is_written_as_jepsen_reads_it(void **state) {
     struct history *h = format_imported(
         "{\"process\":0,\"type\":\"invoke\",\"f\":\"txn\",\"value\":[[\"append\",\"x\",1]],\"time\":1}\n"
         "{\"process\":0,\"type\":\"info\",\"f\":\"txn\",\"error\":\"late\",\"time\":2}\n",
-        FORMAT_JSONL, NULL);
+        FORMAT_JSONL, nullptr);
     struct bytes text = format_exported(h, FORMAT_EDN);
     static const char expected[] =
         ";; harrow: exact times\n"
@@ -495,7 +495,7 @@ static void edn_is_written_as_jepsen_reads_it(void **state) {
     assert_memory_equal(text.data, expected, text.size);
     free_format_text(text);
     history_free(h);
-    h = format_imported(TUPLES("\"k\""), FORMAT_EDN, NULL);
+    h = format_imported(TUPLES("\"k\""), FORMAT_EDN, nullptr);
     text = format_exported(h, FORMAT_EDN);
     assert_non_null(memmem(text.data, text.size, ":f :read, :value [\"k\" nil]", 26));
     free_format_text(text);
@@ -607,11 +607,11 @@ static void histories_that_put_and_get_come_back_from_edn_as_they_were(void **st
         "{\"process\":0,\"type\":\"ok\",\"f\":\"put\",\"key\":\"k\",\"value\":\"x\",\"time\":2}\n"
         "{\"process\":0,\"type\":\"invoke\",\"f\":\"get\",\"key\":\"k\",\"value\":null,\"time\":3}\n"
         "{\"process\":1,\"type\":\"invoke\",\"f\":\"compact\",\"value\":\"x\",\"time\":4}\n";
-    struct history *h = format_imported(lines, FORMAT_JSONL, NULL);
+    struct history *h = format_imported(lines, FORMAT_JSONL, nullptr);
     struct bytes edn = format_exported(h, FORMAT_EDN);
     struct history *again = history_new();
     struct error e;
-    assert_int_equal(history_import(edn, "h", FORMAT_GUESS, again, NULL, &e), 0);
+    assert_int_equal(history_import(edn, "h", FORMAT_GUESS, again, nullptr, &e), 0);
     struct bytes text = format_exported(again, FORMAT_JSONL);
     assert_memory_equal(text.data, lines, sizeof lines - 1);
     free_format_text(text);
@@ -635,7 +635,7 @@ static void a_file_cut_anywhere_is_a_shorter_history_in_every_format(void **stat
         {bytes_str(etcd_log), FORMAT_PORCUPINE_ETCD},
     };
     for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
-        struct error e = {{0}}, why = {{0}};
+        struct error e = {}, why = {};
         struct history *whole = history_new();
         struct import_result result;
         assert_int_equal(history_import(files[i].text, "h", files[i].format, whole, &result, &e), 0);
@@ -694,7 +694,7 @@ static void what_cannot_be_a_history_is_refused_with_its_line(void **state) {
     };
     for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
         struct history *h = history_new();
-        struct error e = {{0}};
+        struct error e = {};
         struct import_result result;
         assert_int_equal(history_import(bytes_str(refused[i].text), "h", refused[i].format, h, &result, &e), -1);
         assert_memory_equal(e.text, refused[i].message, strlen(refused[i].message));
@@ -704,14 +704,14 @@ static void what_cannot_be_a_history_is_refused_with_its_line(void **state) {
 
 static void nesting_has_a_limit_in_edn(void **state) {
     for (uint32_t depth = VALUE_DEPTH_MAX; depth <= VALUE_DEPTH_MAX + 1; depth++) {
-        struct buffer text = {0};
+        struct buffer text = {};
         struct history *h = history_new();
-        struct error e = {{0}};
+        struct error e = {};
         buffer_printf(&text, "{:process 0 :type :invoke :f :write :value ");
         for (uint32_t i = 0; i < depth; i++) buffer_append(&text, "[", 1);
         for (uint32_t i = 0; i < depth; i++) buffer_append(&text, "]", 1);
         buffer_append(&text, "}", 1);
-        int rc = history_import(bytes_of(text.data, text.size), "h", FORMAT_EDN, h, NULL, &e);
+        int rc = history_import(bytes_of(text.data, text.size), "h", FORMAT_EDN, h, nullptr, &e);
         assert_int_equal(rc, depth <= VALUE_DEPTH_MAX ? 0 : -1);
         if (rc) assert_string_equal(e.text, "h:1: nested more than 64 levels deep");
         buffer_free(&text);
@@ -745,5 +745,5 @@ int main(void) {
         cmocka_unit_test(what_cannot_be_a_history_is_refused_with_its_line),
         cmocka_unit_test(nesting_has_a_limit_in_edn),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

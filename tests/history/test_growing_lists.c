@@ -31,7 +31,7 @@ static int64_t number(const char *query) {
     sqlite3_stmt *row;
     snprintf(path, sizeof path, "%s/harrow.db", dir);
     assert_int_equal(sqlite3_open(path, &db), SQLITE_OK);
-    assert_int_equal(sqlite3_prepare_v2(db, query, -1, &row, NULL), SQLITE_OK);
+    assert_int_equal(sqlite3_prepare_v2(db, query, -1, &row, nullptr), SQLITE_OK);
     assert_int_equal(sqlite3_step(row), SQLITE_ROW);
     int64_t found = sqlite3_column_int64(row, 0);
     sqlite3_finalize(row);
@@ -49,9 +49,9 @@ static void complete_read(struct history *h, uint32_t op, uint32_t size, uint64_
 }
 
 static void export(const struct history *h, bool shorter, char **text, size_t *size) {
-    struct error e = {0};
+    struct error e = {};
     FILE *out = open_memstream(text, size);
-    int rc = shorter ? history_export_short(h, NULL, out, &e) : history_export(h, FORMAT_JSONL, out, &e);
+    int rc = shorter ? history_export_short(h, nullptr, out, &e) : history_export(h, FORMAT_JSONL, out, &e);
     if (rc) fail_msg("%s", e.text);
     fclose(out);
 }
@@ -59,7 +59,7 @@ static void export(const struct history *h, bool shorter, char **text, size_t *s
 /* Some reads are always under way, and are stored before they end, as in a run. */
 static void a_list_that_grows_is_stored_once(void **state) {
     enum { READS = 6000, OPEN = 10 };
-    struct error e = {0};
+    struct error e = {};
     struct history *h = history_new(), *loaded = history_new();
     struct rundb *s = rundb_open(dir, false, &e);
     struct run_info run = {.run = (char *)(uintptr_t)"r",
@@ -74,7 +74,7 @@ static void a_list_that_grows_is_stored_once(void **state) {
         if (n >= OPEN) complete_read(h, n / OPEN * OPEN - 1 - n % OPEN, n / 3, n); /* the last ten, backwards */
         if (n % 100 == 0 && rundb_progress(s, "r", h, &e)) fail_msg("%s", e.text);
     }
-    if (rundb_finish(s, &run, h, NULL, 0, &e) || rundb_load(s, "r", loaded, &e)) fail_msg("%s", e.text);
+    if (rundb_finish(s, &run, h, nullptr, 0, &e) || rundb_load(s, "r", loaded, &e)) fail_msg("%s", e.text);
     if (!histories_equal(h, loaded, &e)) fail_msg("%s", e.text);
     assert_true(number("SELECT sum(length(result)) FROM ops") < READS * 60);
     assert_true(loaded->pool_count < 60000);
@@ -93,7 +93,7 @@ static void json_lines_that_say_what_a_list_has_grown_by_give_the_same_history(v
     uint64_t whole_bytes = 0, short_bytes = 0;
     for (uint64_t seed = 0; seed < 40; seed++) {
         struct random_history r;
-        struct error e = {0};
+        struct error e = {};
         char *whole, *shorter;
         size_t whole_size, shorter_size;
         history_clear(h);
@@ -101,7 +101,7 @@ static void json_lines_that_say_what_a_list_has_grown_by_give_the_same_history(v
         random_history_extend(&r, 1500);
         export(h, false, &whole, &whole_size);
         export(h, true, &shorter, &shorter_size);
-        if (history_import(bytes_of(shorter, shorter_size), "short", FORMAT_JSONL, again, NULL, &e))
+        if (history_import(bytes_of(shorter, shorter_size), "short", FORMAT_JSONL, again, nullptr, &e))
             fail_msg("%s", e.text);
         if (!histories_equal(h, again, &e)) fail_msg("seed %u: %s", (unsigned)seed, e.text);
         whole_bytes += whole_size;
@@ -127,8 +127,8 @@ static void a_list_cannot_grow_from_one_that_was_not_read(void **state) {
     };
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         struct history *h = history_new();
-        struct error e = {0};
-        assert_int_equal(history_import(bytes_str(bad[i]), "bad", FORMAT_JSONL, h, NULL, &e), -1);
+        struct error e = {};
+        assert_int_equal(history_import(bytes_str(bad[i]), "bad", FORMAT_JSONL, h, nullptr, &e), -1);
         assert_non_null(strstr(e.text, "\"after\" is "));
         history_free(h);
     }
@@ -140,5 +140,5 @@ int main(void) {
         cmocka_unit_test(json_lines_that_say_what_a_list_has_grown_by_give_the_same_history),
         cmocka_unit_test(a_list_cannot_grow_from_one_that_was_not_read),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

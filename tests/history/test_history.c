@@ -49,8 +49,8 @@ static void lists_nest_compare_deeply_and_print_as_json(void **state) {
         h, (struct value[]){history_pair(h, VALUE_OF_INT(INT64_MIN), s), VALUE_OF_NIL, VALUE_OF_INT(7)}, 3);
     assert_true(history_value_equal(h, list, again));
     assert_false(history_value_equal(h, list, inner));
-    assert_true(history_value_equal(h, history_list(h, NULL, 0), history_list(h, NULL, 0)));
-    struct buffer out = {0};
+    assert_true(history_value_equal(h, history_list(h, nullptr, 0), history_list(h, nullptr, 0)));
+    struct buffer out = {};
     history_value_print(h, list, &out);
     buffer_append(&out, "", 1);
     assert_string_equal((char *)out.data, "[[-9223372036854775808,\"a\\\"b\\n\\u0001\\udcff\"],null,7]");
@@ -110,7 +110,7 @@ static void a_list_continues_the_last_one_of_its_key(void **state) {
     assert_false(history_list_read(h, 2, 1, &other));
     assert_true(history_list_read(h, 1, LIST_LONG, &rest));
     assert_true(history_value_equal(h, rest, whole));
-    struct value none = history_list(h, NULL, 0); /* stale: nothing comes after the first 20 */
+    struct value none = history_list(h, nullptr, 0); /* stale: nothing comes after the first 20 */
     assert_true(history_list_read(h, 1, 20, &none));
     assert_int_equal(none.size, 20);
     assert_int_equal(history_list_common(h, none, whole), 20);
@@ -162,7 +162,7 @@ static void clear_empties_everything_and_keeps_the_memory(void **state) {
         uint32_t op =
             history_invoke(h, 5, 5, 0, 0, f, history_intern(h, "k"), history_pair(h, VALUE_OF_NIL, VALUE_OF_NIL));
         history_complete(h, op, 6, OP_OK, VALUE_OF_NIL, NO_STRING);
-        uint32_t fault = history_fault_start(h, 1, "kill", NULL, "#000000");
+        uint32_t fault = history_fault_start(h, 1, "kill", nullptr, "#000000");
         history_fault_end(h, fault, 2, 1, 1);
         history_sample(h, (struct sample){.time_ns = 3, .text = NO_STRING});
         assert_string_equal(history_function_name(h, h->f[op]), round ? "second" : "first");
@@ -260,7 +260,7 @@ static void room_for_many_operations_keeps_what_was_recorded(void **state) {
 
 static void a_discarded_list_leaves_older_and_shared_elements(void **state) {
     struct history *h = history_new();
-    struct value one = VALUE_OF_INT(1), older = history_pair(h, one, one), many[LIST_LONG] = {0};
+    struct value one = VALUE_OF_INT(1), older = history_pair(h, one, one), many[LIST_LONG] = {};
     uint32_t from = h->pool_count;
     history_list_discard(h, history_pair(h, older, history_pair(h, one, one)), from);
     assert_int_equal(h->pool_count, from);
@@ -297,5 +297,5 @@ int main(void) {
         cmocka_unit_test(the_largest_latencies_do_not_overflow),
         cmocka_unit_test(room_for_many_operations_keeps_what_was_recorded),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -61,7 +61,7 @@ static void reads_and_writes_of_micro_operations_are_transactions(void **state) 
 #define WRITES(EVENT, invoked, ended) EVENT("0", "invoke", "write", invoked) EVENT("0", "ok", "write", ended)
 
 static void assert_value_is(const struct history *h, struct value v, const char *json) {
-    struct buffer said = {0};
+    struct buffer said = {};
     history_value_print(h, v, &said);
     buffer_append(&said, "", 1);
     assert_string_equal((const char *)said.data, json);
@@ -92,7 +92,7 @@ static void an_operation_did_what_its_ok_says(void **state) {
         {FORMAT_JSONL, JSON("0", "invoke", "write", "5") JSON("0", "fail", "write", "6"), "5", "null"},
     };
     for (size_t i = 0; i < sizeof completions / sizeof *completions; i++) {
-        struct history *h = format_imported(completions[i].text, completions[i].format, NULL);
+        struct history *h = format_imported(completions[i].text, completions[i].format, nullptr);
         assert_value_is(h, h->argument[0], completions[i].argument);
         assert_value_is(h, h->result[0], completions[i].result);
         history_free(h);
@@ -110,7 +110,7 @@ static void an_info_of_no_operation_is_no_operation(void **state) {
                                         "{:type :info :f :log :value 2}"};
     for (size_t i = 0; i < sizeof notes / sizeof *notes; i++) {
         char *text = xformat("%s%s", EDN("0", "invoke", "write", "1"), notes[i]);
-        struct history *h = format_imported(text, FORMAT_EDN, NULL);
+        struct history *h = format_imported(text, FORMAT_EDN, nullptr);
         assert_int_equal(h->count, 1);
         assert_string_equal(history_text(h, h->samples[0].text), "log 2");
         free(text);
@@ -125,20 +125,20 @@ static void an_index_decides_the_order_whatever_the_times_are(void **state) {
     "{\"process\":" process ",\"type\":\"" type "\",\"f\":\"read\",\"time\":" time ",\"index\":" index "}\n"
     struct history *h = format_imported(INDEXED("0", "invoke", "9.5", "0") INDEXED("0", "ok", "9.25", "1")
                                             INDEXED("0", "invoke", "10.5", "2"),
-                                        FORMAT_JSONL, NULL);
+                                        FORMAT_JSONL, nullptr);
     assert_int_equal(h->invoke_ns[0], 9500000000);
     assert_int_equal(h->complete_ns[0], 9500000001);
     assert_int_equal(h->invoke_ns[1], 10500000000);
     history_free(h);
     h = format_imported("{\"process\":0,\"type\":\"invoke\",\"f\":\"read\",\"time\":9}\n"
                         "{\"process\":1,\"type\":\"invoke\",\"f\":\"read\",\"time\":5}\n" INDEXED("0", "ok", "20", "2"),
-                        FORMAT_JSONL, NULL);
+                        FORMAT_JSONL, nullptr);
     assert_int_equal(h->invoke_ns[1], 10);
     history_free(h);
 #undef INDEXED
     h = format_imported("{:process 0 :type :invoke :f :read :index 1}{:process 0 :type :ok :f :read :index 2}"
                         "{:process 1 :type :invoke :f :read :index 1}{:process 1 :type :ok :f :read :index 2}",
-                        FORMAT_EDN, NULL);
+                        FORMAT_EDN, nullptr);
     assert_int_equal(h->count, 2);
     history_free(h);
 }
@@ -146,12 +146,12 @@ static void an_index_decides_the_order_whatever_the_times_are(void **state) {
 static void only_a_field_of_the_event_is_its_index(void **state) {
     static const char *const fields[] = {"\"index\":0", "\"log\":{\"index\":0}"};
     for (size_t nested = 0; nested < 2; nested++) {
-        struct buffer text = {0};
+        struct buffer text = {};
         buffer_printf(&text, "{\"process\":0,\"type\":\"invoke\",\"f\":\"read\",\"time\":5,%*s%s}\n", nested ? 0 : 5000,
                       "", fields[nested]);
         buffer_printf(&text, "{\"process\":0,\"type\":\"ok\",\"f\":\"read\",\"time\":5}\n");
         buffer_append(&text, "", 1);
-        struct history *h = format_imported((const char *)text.data, FORMAT_JSONL, NULL);
+        struct history *h = format_imported((const char *)text.data, FORMAT_JSONL, nullptr);
         assert_int_equal(h->complete_ns[0], nested ? 5 : 6);
         history_free(h);
         buffer_free(&text);
@@ -163,7 +163,7 @@ static void a_process_that_goes_on_after_an_info_is_another(void **state) {
                                         JSON("0", "invoke", "write", "2") JSON("1", "invoke", "write", "3")   /**/
                                         JSON("0", "info", "write", "2") "{\"process\":0,\"type\":\"invoke\"," /**/
                                                                         "\"value\":[[\"append\",1,1],[\"r\",2,null]]}",
-                                        FORMAT_JSONL, NULL);
+                                        FORMAT_JSONL, nullptr);
     static const uint32_t processes[] = {0, 2, 1, 3};
     assert_int_equal(h->count, 4);
     for (uint32_t op = 0; op < 4; op++) assert_int_equal(h->process[op], processes[op]);
@@ -203,7 +203,7 @@ static void an_answer_of_the_system_is_no_argument(void **state) {
          "3"}, /* the sum */
     };
     for (size_t i = 0; i < sizeof histories / sizeof *histories; i++) {
-        struct history *h = format_imported(histories[i].text, FORMAT_JSONL, NULL);
+        struct history *h = format_imported(histories[i].text, FORMAT_JSONL, nullptr);
         assert_value_is(h, h->argument[0], histories[i].first_argument);
         history_free(h);
     }
@@ -224,7 +224,7 @@ static void values_with_versions_go_without_where_one_is_not_known(void **state)
     };
     for (size_t i = 0; i < sizeof histories / sizeof *histories; i++) {
         char *text = xformat("%s%s", known, histories[i].more);
-        struct history *h = format_imported(text, FORMAT_EDN, NULL);
+        struct history *h = format_imported(text, FORMAT_EDN, nullptr);
         assert_value_is(h, h->argument[0], histories[i].write);
         assert_value_is(h, h->argument[1], histories[i].cas);
         assert_value_is(h, h->result[2], histories[i].read);
@@ -245,13 +245,13 @@ static void every_format_survives_the_way_through_every_other(void **state) {
                                  "{\"process\":7,\"type\":\"invoke\",\"f\":\"add\",\"key\":3,\"value\":1}\n"};
     static const enum history_format written[] = {FORMAT_JSONL, FORMAT_EDN};
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
-        struct history *first = format_imported(texts[i], FORMAT_GUESS, NULL), *h = first;
+        struct history *first = format_imported(texts[i], FORMAT_GUESS, nullptr), *h = first;
         for (size_t step = 0; step < 4; step++) { /* jsonl, edn, edn, jsonl */
             enum history_format format = written[step == 1 || step == 2];
-            struct error why = {{0}};
+            struct error why = {};
             struct history *again = history_new();
             struct bytes text = format_exported(h, format);
-            if (history_import(text, "h", FORMAT_GUESS, again, NULL, &why)) fail_msg("%s", why.text);
+            if (history_import(text, "h", FORMAT_GUESS, again, nullptr, &why)) fail_msg("%s", why.text);
             if (!histories_equal(first, again, &why)) fail_msg("text %d, step %d: %s", (int)i, (int)step, why.text);
             free_format_text(text);
             if (h != first) history_free(h);
@@ -268,9 +268,9 @@ static const char register_txt[] = TXT_EVENT("0", "invoke", "write", "12") "\n" 
 
 /* A line that is not whole is left out. */
 static void a_history_txt_that_is_cut_anywhere_is_a_shorter_history(void **state) {
-    struct history *whole = format_imported(register_txt, FORMAT_JEPSEN_TXT, NULL), *h = history_new();
+    struct history *whole = format_imported(register_txt, FORMAT_JEPSEN_TXT, nullptr), *h = history_new();
     for (size_t size = 0; size < sizeof register_txt - 1; size++) {
-        struct error e = {{0}};
+        struct error e = {};
         struct import_result result;
         if (history_import(bytes_of(register_txt, size), "h", FORMAT_JEPSEN_TXT, h, &result, &e))
             fail_msg("cut at %d: %s", (int)size, e.text);
@@ -294,8 +294,8 @@ static void what_a_history_txt_cannot_say_is_refused_with_its_line(void **state)
     };
     for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
         struct history *h = history_new();
-        struct error e = {{0}};
-        assert_int_equal(history_import(bytes_str(refused[i][0]), "h", FORMAT_JEPSEN_TXT, h, NULL, &e), -1);
+        struct error e = {};
+        assert_int_equal(history_import(bytes_str(refused[i][0]), "h", FORMAT_JEPSEN_TXT, h, nullptr, &e), -1);
         assert_memory_equal(e.text, refused[i][1], strlen(refused[i][1]));
         history_free(h);
     }
@@ -317,5 +317,5 @@ int main(void) {
         cmocka_unit_test(a_history_txt_that_is_cut_anywhere_is_a_shorter_history),
         cmocka_unit_test(what_a_history_txt_cannot_say_is_refused_with_its_line),
     };
-    return cmocka_run_group_tests_name("jepsen", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("jepsen", tests, nullptr, nullptr);
 }

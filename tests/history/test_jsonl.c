@@ -15,10 +15,10 @@
 #include "tests/support.h"
 
 static struct buffer exported(const struct history *h) {
-    struct buffer text = {0};
-    char *data = NULL;
+    struct buffer text = {};
+    char *data = nullptr;
     size_t size = 0;
-    struct error e = {0};
+    struct error e = {};
     FILE *out = open_memstream(&data, &size);
     assert_non_null(out);
     assert_int_equal(history_export(h, FORMAT_JSONL, out, &e), 0);
@@ -30,7 +30,7 @@ static struct buffer exported(const struct history *h) {
 
 static struct history *imported(const char *text, struct import_result *result) {
     struct history *h = history_new();
-    struct error e = {0};
+    struct error e = {};
     if (history_import(bytes_str(text), "h.jsonl", FORMAT_JSONL, h, result, &e)) fail_msg("%s", e.text);
     return h;
 }
@@ -39,11 +39,11 @@ static void an_exported_history_comes_back_equal(void **state) {
     for (uint64_t seed = 0; seed < 300; seed++) {
         struct history *h = history_new(), *again = history_new();
         struct random_history r;
-        struct error e = {0}, why = {0};
+        struct error e = {}, why = {};
         random_history_start(&r, h, first_seed() + seed);
         random_history_extend(&r, (uint32_t)(seed * 3));
         struct buffer text = exported(h);
-        if (history_import(bytes_of(text.data, text.size), "h", FORMAT_JSONL, again, NULL, &e))
+        if (history_import(bytes_of(text.data, text.size), "h", FORMAT_JSONL, again, nullptr, &e))
             fail_msg("seed %d: %s", (int)seed, e.text);
         if (!histories_equal(h, again, &why)) fail_msg("seed %d: %s", (int)seed, why.text);
         struct buffer twice = exported(again);
@@ -63,7 +63,7 @@ static void a_file_cut_anywhere_is_a_shorter_history(void **state) {
     struct buffer text = exported(h);
     for (size_t size = 0; size <= text.size; size++) {
         struct import_result result;
-        struct error e = {0}, why = {0};
+        struct error e = {}, why = {};
         struct bytes part = bytes_of(memcpy(malloc(size + 1), text.data, size), size);
         if (history_import(part, "h", FORMAT_JSONL, again, &result, &e)) fail_msg("cut at %d: %s", (int)size, e.text);
         bool whole = size == 0 || text.data[size - 1] == '\n' || text.data[size - 1] == '}';
@@ -118,12 +118,12 @@ static void the_form_of_a_line_is_the_documented_one(void **state) {
 
 static void a_completion_at_the_time_of_the_next_invocation_stands_before_it(void **state) {
     struct history *h = history_new(), *again = history_new();
-    struct error e = {0}, why = {0};
+    struct error e = {}, why = {};
     for (uint32_t i = 0; i < 10; i++)
         history_complete(h, history_invoke(h, 5, 5, i % 2, 0, OP_WRITE, NO_STRING, VALUE_OF_INT(i)), 5, OP_OK,
                          VALUE_OF_NIL, NO_STRING);
     struct buffer text = exported(h);
-    assert_int_equal(history_import(bytes_of(text.data, text.size), "h", FORMAT_JSONL, again, NULL, &e), 0);
+    assert_int_equal(history_import(bytes_of(text.data, text.size), "h", FORMAT_JSONL, again, nullptr, &e), 0);
     assert_true(histories_equal(h, again, &why));
     buffer_free(&text);
     history_free(h);
@@ -133,7 +133,7 @@ static void a_completion_at_the_time_of_the_next_invocation_stands_before_it(voi
 static void a_write_error_is_reported(void **state) {
     struct history *h = history_new();
     struct random_history r;
-    struct error e = {0};
+    struct error e = {};
     random_history_start(&r, h, 1);
     random_history_extend(&r, 5000);
     FILE *full = fopen("/dev/full", "w");
@@ -179,7 +179,7 @@ static void unknown_keys_blank_lines_spaces_and_notes_are_ignored(void **state) 
                  "{\"process\":\"nemesis\",\"type\":\"invoke\",\"f\":\"clock-skew\",\"time\":1}\n"
                  "{\"process\":0,\"type\":\"info\",\"f\":\"read\",\"node\":\"db.example\",\"error\":[\"timeout\",5.0],"
                  "\"time\":2}",
-                 NULL);
+                 nullptr);
     assert_int_equal(h->count, 1);
     assert_int_equal(h->faults_count, 0);
     assert_string_equal(history_text(h, h->error[0]), "[\"timeout\",5.0]");
@@ -192,7 +192,7 @@ static void without_times_the_order_of_lines_counts(void **state) {
     struct history *h = imported("{\"process\":0,\"type\":\"invoke\",\"f\":\"read\"}\n"
                                  "{\"process\":1,\"type\":\"invoke\",\"f\":\"read\"}\n"
                                  "{\"process\":0,\"type\":\"ok\",\"f\":\"read\",\"value\":\"x\"}\n",
-                                 NULL);
+                                 nullptr);
     assert_true(h->invoke_ns[0] < h->invoke_ns[1] && h->invoke_ns[1] < h->complete_ns[0]);
     history_free(h);
 }
@@ -209,11 +209,11 @@ static void an_order_that_equal_times_lose_is_counted(void **state) {
 static void escapes_and_bytes_that_are_not_utf8_are_decoded(void **state) {
     struct history *h = imported(INVOKE(0, write, "\"\\u0041\\n\\/\\ud83d\\ude9c\\udcff\\u00e4\\u20ac\\u0000.\"", 1)
                                      INVOKE(1, write, "[[],[[null]],\"\",-0,9223372036854775807]", 1),
-                                 NULL);
+                                 nullptr);
     struct bytes text = history_text_bytes(h, h->argument[0].string);
     assert_int_equal(text.size, 15);
     assert_memory_equal(text.data, "A\n/\xf0\x9f\x9a\x9c\xff\xc3\xa4\xe2\x82\xac\0.", 15);
-    struct buffer out = {0};
+    struct buffer out = {};
     history_value_print(h, h->argument[1], &out);
     buffer_append(&out, "", 1);
     assert_string_equal((char *)out.data, "[[],[[null]],\"\",0,9223372036854775807]");
@@ -224,22 +224,22 @@ static void escapes_and_bytes_that_are_not_utf8_are_decoded(void **state) {
 static void keys_may_be_integers(void **state) {
     struct history *h = imported("{\"process\":0,\"type\":\"invoke\",\"f\":\"read\",\"key\":-7}\n"
                                  "{\"process\":0,\"type\":\"ok\",\"f\":\"read\",\"key\":-7,\"value\":null}\n",
-                                 NULL);
+                                 nullptr);
     assert_string_equal(history_text(h, h->key[0]), "-7");
     history_free(h);
 }
 
 static void an_import_replaces_what_was_there(void **state) {
-    struct history *h = imported(INVOKE(0, read, "null", 5), NULL);
-    struct error e = {0};
-    assert_int_equal(history_import(bytes_of(NULL, 0), "empty", FORMAT_JSONL, h, NULL, &e), 0);
+    struct history *h = imported(INVOKE(0, read, "null", 5), nullptr);
+    struct error e = {};
+    assert_int_equal(history_import(bytes_of(nullptr, 0), "empty", FORMAT_JSONL, h, nullptr, &e), 0);
     assert_int_equal(h->count, 0);
     history_free(h);
 }
 
 static void a_file_is_read_from_its_path_or_a_pipe(void **state) {
     struct history *h = history_new();
-    struct error e = {0};
+    struct error e = {};
     int ends[2];
     char path[64];
     assert_int_equal(pipe(ends), 0);
@@ -247,12 +247,12 @@ static void a_file_is_read_from_its_path_or_a_pipe(void **state) {
     assert_int_equal(write(ends[1], line, sizeof line - 1), sizeof line - 1);
     close(ends[1]);
     snprintf(path, sizeof path, "/dev/fd/%d", ends[0]);
-    assert_int_equal(history_import_file(path, FORMAT_JSONL, h, NULL, &e), 0);
+    assert_int_equal(history_import_file(path, FORMAT_JSONL, h, nullptr, &e), 0);
     assert_int_equal(h->count, 1);
     close(ends[0]);
-    assert_int_equal(history_import_file("/nonexistent/h.jsonl", FORMAT_JSONL, h, NULL, &e), -1);
+    assert_int_equal(history_import_file("/nonexistent/h.jsonl", FORMAT_JSONL, h, nullptr, &e), -1);
     assert_string_equal(e.text, "cannot open /nonexistent/h.jsonl: No such file or directory");
-    assert_int_equal(history_import_file("/", FORMAT_JSONL, h, NULL, &e), -1);
+    assert_int_equal(history_import_file("/", FORMAT_JSONL, h, nullptr, &e), -1);
     assert_string_equal(e.text, "cannot read /: Is a directory");
     history_free(h);
 }
@@ -331,9 +331,9 @@ static const struct {
 static void what_makes_no_sense_is_refused_by_line(void **state) {
     for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
         struct history *h = history_new();
-        struct error e = {0};
+        struct error e = {};
         char *copy = strdup(refused[i].text); /* of its own size, so that a read past the end is found */
-        int rc = history_import(bytes_of(copy, strlen(copy)), "h.jsonl", FORMAT_JSONL, h, NULL, &e);
+        int rc = history_import(bytes_of(copy, strlen(copy)), "h.jsonl", FORMAT_JSONL, h, nullptr, &e);
         if (rc == 0) fail_msg("taken: %s", copy);
         if (strncmp(e.text, "h.jsonl", 7) != 0 ||
             strncmp(e.text + 7, refused[i].message, strlen(refused[i].message)) != 0)
@@ -345,14 +345,14 @@ static void what_makes_no_sense_is_refused_by_line(void **state) {
 
 static void lists_that_nest_too_deeply_are_refused(void **state) {
     for (uint32_t depth = VALUE_DEPTH_MAX - 1; depth < 100000; depth = depth < 70 ? depth + 1 : depth * 10) {
-        struct buffer text = {0};
+        struct buffer text = {};
         struct history *h = history_new();
-        struct error e = {0};
+        struct error e = {};
         buffer_printf(&text, "{\"process\":0,\"type\":\"invoke\",\"f\":\"write\",\"value\":");
         for (uint32_t i = 0; i < depth; i++) buffer_append(&text, "[", 1);
         for (uint32_t i = 0; i < depth; i++) buffer_append(&text, "]", 1);
         buffer_append(&text, "}\n", 2);
-        int rc = history_import(bytes_of(text.data, text.size), "h", FORMAT_JSONL, h, NULL, &e);
+        int rc = history_import(bytes_of(text.data, text.size), "h", FORMAT_JSONL, h, nullptr, &e);
         assert_int_equal(rc, depth <= VALUE_DEPTH_MAX ? 0 : -1);
         if (rc) assert_string_equal(e.text, "h:1: \"value\": nested more than 64 levels deep");
         buffer_free(&text);
@@ -361,12 +361,12 @@ static void lists_that_nest_too_deeply_are_refused(void **state) {
 }
 
 static void too_many_kinds_of_functions_are_refused(void **state) {
-    struct buffer text = {0};
+    struct buffer text = {};
     struct history *h = history_new();
-    struct error e = {0};
+    struct error e = {};
     for (uint32_t i = 0; i < 257; i++)
         buffer_printf(&text, "{\"process\":%u,\"type\":\"invoke\",\"f\":\"f%u\"}\n", i, i);
-    assert_int_equal(history_import(bytes_of(text.data, text.size), "h", FORMAT_JSONL, h, NULL, &e), -1);
+    assert_int_equal(history_import(bytes_of(text.data, text.size), "h", FORMAT_JSONL, h, nullptr, &e), -1);
     assert_string_equal(e.text, "h:257: more than 256 different operations");
     buffer_free(&text);
     history_free(h);
@@ -391,5 +391,5 @@ int main(void) {
         cmocka_unit_test(lists_that_nest_too_deeply_are_refused),
         cmocka_unit_test(too_many_kinds_of_functions_are_refused),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

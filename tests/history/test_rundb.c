@@ -37,28 +37,28 @@ static int remove_dir(void **state) {
 }
 
 static struct rundb *opened(bool read_only) {
-    struct error e = {0};
+    struct error e = {};
     struct rundb *s = rundb_open(dir, read_only, &e);
     if (!s) fail_msg("%s", e.text);
     return s;
 }
 
 static void begin(struct rundb *s, const char *name) {
-    struct error e = {0};
+    struct error e = {};
     struct run_info run = {.run = (char *)(uintptr_t)name, .scenario = (char *)(uintptr_t)"kill"};
     if (rundb_begin(s, &run, &e)) fail_msg("%s", e.text);
 }
 
 static void finish(struct rundb *s, const char *name, const struct history *h) {
-    struct error e = {0};
+    struct error e = {};
     struct run_info run = {
         .run = (char *)(uintptr_t)name, .state = (char *)(uintptr_t)"done", .verdict = (char *)(uintptr_t)"valid"};
-    if (rundb_finish(s, &run, h, NULL, 0, &e)) fail_msg("%s", e.text);
+    if (rundb_finish(s, &run, h, nullptr, 0, &e)) fail_msg("%s", e.text);
 }
 
 static void assert_state(struct rundb *s, const char *name, const char *wanted) {
     struct run_info run;
-    struct error e = {0};
+    struct error e = {};
     if (rundb_find(s, name, &run, &e)) fail_msg("%s", e.text);
     assert_string_equal(run.state, wanted);
     run_info_free(&run);
@@ -66,19 +66,19 @@ static void assert_state(struct rundb *s, const char *name, const char *wanted) 
 
 static void assert_stored(struct rundb *s, const char *name, const struct history *h) {
     struct history *loaded = history_new();
-    struct error e = {0};
+    struct error e = {};
     if (rundb_load(s, name, loaded, &e)) fail_msg("%s", e.text);
     if (!histories_equal(h, loaded, &e)) fail_msg("%s: %s", name, e.text);
     history_free(loaded);
 }
 
 static void sql(const char *text) {
-    char path[600], *message = NULL;
+    char path[600], *message = nullptr;
     sqlite3 *db;
     snprintf(path, sizeof path, "%s/harrow.db", dir);
     assert_int_equal(sqlite3_open(path, &db), SQLITE_OK);
     sqlite3_busy_timeout(db, 60000);
-    sqlite3_exec(db, text, NULL, NULL, &message);
+    sqlite3_exec(db, text, nullptr, nullptr, &message);
     if (message) fail_msg("%s", message);
     sqlite3_close(db);
 }
@@ -88,7 +88,7 @@ static void a_history_comes_back_equal_however_it_was_passed(void **state) {
     for (uint64_t seed = 0; seed < 60; seed++) {
         struct history *h = history_new();
         struct random_history r;
-        struct error e = {0};
+        struct error e = {};
         char name[32];
         snprintf(name, sizeof name, "run-%d", (int)seed);
         random_history_start(&r, h, first_seed() + seed);
@@ -109,7 +109,7 @@ static void a_history_comes_back_equal_however_it_was_passed(void **state) {
 static void progress_without_news_writes_nothing(void **state) {
     struct rundb *s = opened(false);
     struct history *h = history_new();
-    struct error e = {0};
+    struct error e = {};
     char path[600];
     struct stat before, after;
     begin(s, "r");
@@ -125,7 +125,7 @@ static void progress_without_news_writes_nothing(void **state) {
 }
 
 static void everything_about_a_run_is_kept(void **state) {
-    struct error e = {0};
+    struct error e = {};
     struct run_info in = {.run = "leader-kill-1",
                           .scenario = "leader-kill",
                           .scenario_path = "scenarios/leader-kill.lua",
@@ -144,7 +144,7 @@ static void everything_about_a_run_is_kept(void **state) {
     in.virtual_seconds = 60.5;
     in.events = 1u << 31, in.trace_hash = UINT64_C(0x8000000000000001);
     in.ops_ok = 5, in.ops_fail = 6, in.ops_info = 7, in.faults = 8;
-    assert_int_equal(rundb_finish(s, &in, NULL, checks, 2, &e), 0);
+    assert_int_equal(rundb_finish(s, &in, nullptr, checks, 2, &e), 0);
     rundb_close(s);
 
     s = opened(true);
@@ -181,7 +181,7 @@ static void everything_about_a_run_is_kept(void **state) {
 static void a_run_is_found_by_name_prefix_or_last(void **state) {
     struct rundb *s = opened(false);
     struct run_info out, *list;
-    struct error e = {0};
+    struct error e = {};
     size_t count;
     assert_int_equal(rundb_find(s, "last", &out, &e), -1);
     assert_non_null(strstr(e.text, "no run is stored in "));
@@ -213,7 +213,7 @@ static void a_run_is_found_by_name_prefix_or_last(void **state) {
 
 static void names_that_are_no_folder_or_taken_are_refused(void **state) {
     struct rundb *s = opened(false);
-    struct error e = {0};
+    struct error e = {};
     static const char *const names[] = {"", "../up", ".hidden", "a/b", "last", "a b", "caf\xc3\xa9"};
     for (size_t i = 0; i < 7; i++) {
         struct run_info run = {.run = (char *)(uintptr_t)names[i]};
@@ -225,7 +225,7 @@ static void names_that_are_no_folder_or_taken_are_refused(void **state) {
     assert_int_equal(rundb_begin(s, &run, &e), -1);
     assert_non_null(strstr(e.text, "already has a run with this name"));
     run.run = "never-begun";
-    assert_int_equal(rundb_finish(s, &run, NULL, NULL, 0, &e), -1);
+    assert_int_equal(rundb_finish(s, &run, nullptr, nullptr, 0, &e), -1);
     assert_non_null(strstr(e.text, "was not started"));
     char path[700];
     struct stat about;
@@ -243,7 +243,7 @@ static pid_t writing_child(const char *name, uint64_t seed, int *progress) {
     if (pid == 0) {
         struct history *h = history_new();
         struct random_history r;
-        struct error e = {0};
+        struct error e = {};
         struct run_info run = {.run = (char *)(uintptr_t)name};
         prctl(PR_SET_PDEATHSIG, SIGKILL);
         close(ends[0]);
@@ -287,7 +287,7 @@ static void what_was_passed_to_progress_survives_a_kill(void **state) {
         assert_state(s, name, "interrupted");
         struct history *loaded = history_new(), *h = history_new();
         struct random_history r;
-        struct error e = {0};
+        struct error e = {};
         if (rundb_load(s, name, loaded, &e)) fail_msg("%s", e.text);
         random_history_start(&r, h, round);
         random_history_extend(&r, 40 * steps);
@@ -333,7 +333,7 @@ static void a_writer_in_another_pid_namespace_is_detected_by_its_lock(void **sta
     close(ready[1]);
     if (read(ready[0], &c, 1) != 1) {
         kill(parent, SIGKILL);
-        waitpid(parent, NULL, 0);
+        waitpid(parent, nullptr, 0);
         close(ready[0]);
         skip_because("this user cannot create a PID namespace");
     }
@@ -342,7 +342,7 @@ static void a_writer_in_another_pid_namespace_is_detected_by_its_lock(void **sta
     kill_and_reap(parent); /* and the writer a moment later */
     for (int waited_ms = 0; waited_ms < 60000; waited_ms += 10) {
         struct run_info run;
-        struct error e = {0};
+        struct error e = {};
         assert_int_equal(rundb_find(s, "inside", &run, &e), 0);
         bool interrupted = strcmp(run.state, "interrupted") == 0;
         run_info_free(&run);
@@ -363,7 +363,7 @@ static void writers_side_by_side_do_not_disturb_each_other(void **state) {
         char name[16];
         struct history *h = history_new();
         struct random_history r;
-        struct error e = {0};
+        struct error e = {};
         snprintf(name, sizeof name, "w%u", i);
         struct run_info run = {.run = name, .state = "done"};
         struct rundb *s = rundb_open(dir, false, &e);
@@ -373,7 +373,7 @@ static void writers_side_by_side_do_not_disturb_each_other(void **state) {
             random_history_extend(&r, 100);
             ok = rundb_progress(s, name, h, &e) == 0;
         }
-        ok = ok && rundb_finish(s, &run, h, NULL, 0, &e) == 0;
+        ok = ok && rundb_finish(s, &run, h, nullptr, 0, &e) == 0;
         if (!ok) fprintf(stderr, "writer %u: %s\n", i, e.text);
         rundb_close(s);
         history_free(h);
@@ -403,7 +403,7 @@ static void one_process_may_write_several_runs(void **state) {
     struct rundb *s = opened(false);
     struct history *a = history_new(), *b = history_new();
     struct random_history ra, rb;
-    struct error e = {0};
+    struct error e = {};
     random_history_start(&ra, a, 1);
     random_history_start(&rb, b, 2);
     begin(s, "a");
@@ -428,7 +428,7 @@ static void a_full_disk_is_said_and_nothing_is_lost(void **state) {
     struct rundb *s = opened(false);
     struct history *h = history_new();
     struct random_history r;
-    struct error e = {0};
+    struct error e = {};
     struct rlimit before, small;
     random_history_start(&r, h, 3);
     begin(s, "full");
@@ -457,10 +457,10 @@ static void a_full_disk_is_said_and_nothing_is_lost(void **state) {
 static void no_space_left_is_named_as_such(void **state) {
     pid_t pid = fork();
     if (pid == 0) { /* a file system of one megabyte, in a mount namespace of its own */
-        struct error e = {0};
+        struct error e = {};
         struct history *h = history_new();
         struct random_history r;
-        if (unshare(CLONE_NEWNS) || mount("none", "/", "none", MS_REC | MS_PRIVATE, NULL) ||
+        if (unshare(CLONE_NEWNS) || mount("none", "/", "none", MS_REC | MS_PRIVATE, nullptr) ||
             mount("none", dir, "tmpfs", 0, "size=1m"))
             _exit(77);
         struct rundb *s = rundb_open(dir, false, &e);
@@ -489,7 +489,7 @@ static void say_as_nobody(bool read_only, char *text, size_t text_size) {
     assert_int_equal(pipe(ends), 0);
     pid_t pid = fork();
     if (pid == 0) {
-        struct error e = {0};
+        struct error e = {};
         if (geteuid() == 0 && (setgid(65534) || setuid(65534))) _exit(1);
         struct rundb *s = rundb_open(dir, read_only, &e);
         struct run_info run;
@@ -504,14 +504,14 @@ static void say_as_nobody(bool read_only, char *text, size_t text_size) {
     ssize_t n = read(ends[0], text, text_size - 1);
     text[n > 0 ? n : 0] = 0;
     close(ends[0]);
-    waitpid(pid, NULL, 0);
+    waitpid(pid, nullptr, 0);
 }
 
 static void a_folder_that_may_only_be_read_can_be_read(void **state) {
     char text[600], path[600];
     struct rundb *s = opened(false);
     begin(s, "kept");
-    finish(s, "kept", NULL);
+    finish(s, "kept", nullptr);
     rundb_close(s);
     snprintf(path, sizeof path, "%s/harrow.db", dir);
     chmod(path, 0444);
@@ -525,7 +525,7 @@ static void a_folder_that_may_only_be_read_can_be_read(void **state) {
 }
 
 static void a_folder_that_cannot_be_made_is_named(void **state) {
-    struct error e = {0};
+    struct error e = {};
     assert_null(rundb_open("/proc/nowhere/store", false, &e));
     assert_non_null(strstr(e.text, "cannot create the directory /proc/nowhere"));
     assert_null(rundb_open("/nonexistent/store", true, &e));
@@ -533,7 +533,7 @@ static void a_folder_that_cannot_be_made_is_named(void **state) {
 }
 
 static void folders_are_made_as_needed(void **state) {
-    struct error e = {0};
+    struct error e = {};
     char deep[600];
     snprintf(deep, sizeof deep, "%s/a//b/c/", dir);
     struct rundb *s = rundb_open(deep, false, &e);
@@ -551,7 +551,7 @@ static void write_db(const void *data, size_t size) {
 }
 
 static void a_file_that_is_no_store_is_left_alone(void **state) {
-    struct error e = {0};
+    struct error e = {};
     write_db("This is a text, no database. It is long enough to look at: a header has 100 bytes, and this one, too, "
              "has more.",
              112);
@@ -568,7 +568,7 @@ static void a_file_that_is_no_store_is_left_alone(void **state) {
 }
 
 static void a_store_of_a_newer_harrow_is_left_alone(void **state) {
-    struct error e = {0};
+    struct error e = {};
     rundb_close(opened(false));
     sql("PRAGMA user_version = 99");
     for (int read_only = 0; read_only < 2; read_only++) {
@@ -584,7 +584,7 @@ static int64_t version(void) {
     sqlite3_stmt *row;
     snprintf(path, sizeof path, "%s/harrow.db", dir);
     assert_int_equal(sqlite3_open(path, &db), SQLITE_OK);
-    assert_int_equal(sqlite3_prepare_v2(db, "PRAGMA user_version", -1, &row, NULL), SQLITE_OK);
+    assert_int_equal(sqlite3_prepare_v2(db, "PRAGMA user_version", -1, &row, nullptr), SQLITE_OK);
     assert_int_equal(sqlite3_step(row), SQLITE_ROW);
     int64_t found = sqlite3_column_int64(row, 0);
     sqlite3_finalize(row);
@@ -605,7 +605,7 @@ static void a_store_of_an_older_harrow_is_raised_by_writing_only(void **state) {
 /* Damages the file in every way that `damage` knows; the reader may then refuse or give an older or partial truth, but
  * says so in words and never crashes. */
 static void survive(const uint8_t *data, size_t size, uint32_t *refusals) {
-    struct error e = {0};
+    struct error e = {};
     struct run_info *runs;
     struct history *h = history_new();
     size_t count;
@@ -629,7 +629,7 @@ static void a_damaged_store_is_refused_in_words(void **state) {
     struct rundb *s = opened(false);
     struct history *h = history_new();
     struct random_history r;
-    struct buffer whole = {0};
+    struct buffer whole = {};
     uint32_t refusals = 0;
     char path[600];
     random_history_start(&r, h, 3);
@@ -682,11 +682,11 @@ static void rows_that_make_no_sense_are_refused(void **state) {
     for (size_t i = 0; i < sizeof edits / sizeof *edits; i++) {
         struct rundb *s = opened(false);
         struct history *h = history_new();
-        struct error e = {0};
+        struct error e = {};
         for (uint32_t op = 0; op < 10; op++)
             history_complete(h, history_invoke(h, 10 + op, 10, 0, 0, OP_WRITE, NO_STRING, VALUE_OF_INT(1)), 30, OP_OK,
                              VALUE_OF_NIL, NO_STRING);
-        history_fault_end(h, history_fault_start(h, 5, "kill", NULL, NULL), 6, 1, 1);
+        history_fault_end(h, history_fault_start(h, 5, "kill", nullptr, nullptr), 6, 1, 1);
         history_sample(h, (struct sample){.text = NO_STRING});
         begin(s, "r");
         finish(s, "r", h);
@@ -724,5 +724,5 @@ int main(void) {
         TEST(a_damaged_store_is_refused_in_words),
         TEST(rows_that_make_no_sense_are_refused),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

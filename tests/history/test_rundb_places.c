@@ -26,7 +26,7 @@ static int remove_dir(void **state) {
 }
 
 static void a_store_that_was_deleted_during_a_run_takes_no_more(void **state) {
-    struct error e = {0};
+    struct error e = {};
     struct history *h = history_new();
     struct run_info run = {.run = (char *)(uintptr_t)"r", .state = (char *)(uintptr_t)"done"};
     char path[80];
@@ -38,7 +38,7 @@ static void a_store_that_was_deleted_during_a_run_takes_no_more(void **state) {
     assert_int_equal(unlink(path), 0);
     history_invoke(h, 2, 2, 1, 0, OP_READ, NO_STRING, VALUE_OF_NIL);
     assert_int_equal(rundb_progress(s, "r", h, &e), -1);
-    assert_int_equal(rundb_finish(s, &run, h, NULL, 0, &e), -1);
+    assert_int_equal(rundb_finish(s, &run, h, nullptr, 0, &e), -1);
     if (!strstr(e.text, "finishing run r: ") || !strstr(e.text, "was deleted or moved")) fail_msg("%s", e.text);
     rundb_close(s);
     history_free(h);
@@ -46,8 +46,8 @@ static void a_store_that_was_deleted_during_a_run_takes_no_more(void **state) {
 
 /* In a mount namespace of its own. 77: that is not allowed here. */
 static int open_on_a_read_only_file_system(void) {
-    struct error e = {0};
-    if (unshare(CLONE_NEWNS) || mount("none", "/", "none", MS_REC | MS_PRIVATE, NULL) ||
+    struct error e = {};
+    if (unshare(CLONE_NEWNS) || mount("none", "/", "none", MS_REC | MS_PRIVATE, nullptr) ||
         mount("none", dir, "tmpfs", 0, "size=1m"))
         return 77;
     rundb_close(rundb_open(dir, false, &e));
@@ -61,7 +61,7 @@ static int open_on_a_read_only_file_system(void) {
 
 static void a_read_only_file_system_is_named_as_such(void **state) {
     int status;
-    fflush(NULL);
+    fflush(nullptr);
     pid_t pid = fork();
     if (pid == 0) _exit(open_on_a_read_only_file_system());
     assert_int_equal(waitpid(pid, &status, 0), pid);
@@ -74,5 +74,5 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_store_that_was_deleted_during_a_run_takes_no_more, make_dir, remove_dir),
         cmocka_unit_test_setup_teardown(a_read_only_file_system_is_named_as_such, make_dir, remove_dir),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -36,7 +36,7 @@ struct place {
 };
 
 static inline void mount_place(struct place *p, uint64_t seed) {
-    struct error e = {0};
+    struct error e = {};
     p->f = filesystem_mount(p->top, p->back, seed, &e);
     if (!p->f) fail_msg("%s", e.text);
 }
@@ -58,7 +58,7 @@ static inline void teardown(struct place *p) {
 }
 
 static inline void power_loss(struct place *p, struct disk_crash fate) {
-    struct error e = {0};
+    struct error e = {};
     if (filesystem_power_loss(p->f, fate, &e)) fail_msg("%s", e.text);
     if (disk_crash_damages(&fate) && filesystem_damage(p->f, fate, "", &e)) fail_msg("no damage: %s", e.text);
 }
@@ -75,7 +75,7 @@ static inline char *slurp(const char *folder, const char *name, size_t *size) {
     char *path = xformat("%s/%s", folder, name);
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     free(path);
-    if (fd < 0) return NULL;
+    if (fd < 0) return nullptr;
     struct stat st;
     assert_int_equal(fstat(fd, &st), 0);
     char *data = xcalloc(1, (size_t)st.st_size + 1);
@@ -88,13 +88,13 @@ static inline char *slurp(const char *folder, const char *name, size_t *size) {
 static inline void ok(const struct place *p, const char *command) {
     int status = shell(p, command);
     if (status == 0) return;
-    char *out = slurp(p->root, "out", NULL);
+    char *out = slurp(p->root, "out", nullptr);
     fail_msg("%s: exit status %d: %s", command, status, out ? out : "");
 }
 
 /* Checks the contents of a file in the backing folder; NULL means that it must not exist. */
 static inline void holds(const struct place *p, const char *name, const char *wanted) {
-    char *found = slurp(p->back, name, NULL);
+    char *found = slurp(p->back, name, nullptr);
     if (wanted) {
         assert_non_null(found);
         assert_string_equal(found, wanted);
@@ -123,5 +123,5 @@ static inline bool enter_namespace(void) {
     gid_t gid = getegid();
     if (unshare(CLONE_NEWNS | (uid ? CLONE_NEWUSER : 0))) return false;
     if (uid && user_namespace_map(uid, gid, 0)) return false;
-    return mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0;
+    return mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) == 0;
 }

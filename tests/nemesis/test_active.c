@@ -20,7 +20,7 @@ struct noting_world {
 
 static int note_link(void *world, struct active_fault *f, bool begins, struct error *e) {
     struct noting_world *w = world;
-    w->link = (struct link_condition){0};
+    w->link = (struct link_condition){};
     faults_on_link(&w->faults, 0, 1, &w->link);
     return 0;
 }
@@ -137,7 +137,7 @@ static void a_fault_that_cannot_begin_leaves_nothing_active(void **state) {
 static void expect_described(const char *text, const char *kind, const char *field) {
     char *head = xformat("@term %s-fault", kind), *item = xformat("| - `%s`: ", field);
     const char *description = strstr(text, head);
-    const char *line = description ? strstr(description, item) : NULL;
+    const char *line = description ? strstr(description, item) : nullptr;
     if (!line || line > strstr(description, "*/")) fail_msg("nemesis/faults.def: %s lacks `%s`", head, field);
     free(head);
     free(item);
@@ -162,5 +162,5 @@ int main(void) {
         cmocka_unit_test(a_fault_that_cannot_begin_leaves_nothing_active),
         cmocka_unit_test(each_field_is_in_the_description_of_its_kind),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

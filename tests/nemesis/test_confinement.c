@@ -31,7 +31,7 @@ static const struct confinement_options options = {"test", "", -1};
 
 /* Runs a shell script in the confinement. Returns its status, or -1 if it did not start. */
 static int run_script(struct confinement *c, const char *script, int output) {
-    const char *const argv[] = {"sh", "-c", script, NULL};
+    const char *const argv[] = {"sh", "-c", script, nullptr};
     struct error e;
     int status = -1;
     struct process_options o = {.argv = argv, .output = output, .network = -1, .pass = -1, .confinement = c};
@@ -44,8 +44,8 @@ static int confine_on_an_old_kernel(void) {
     scmp_filter_ctx filter = seccomp_init(SCMP_ACT_ALLOW);
     if (seccomp_rule_add(filter, SCMP_ACT_ERRNO(ENOSYS), MOUNT_SETATTR_NUMBER, 0) || seccomp_load(filter)) return 2;
     if (refuse_close_range()) return 2;
-    if (mount("none", "/tmp", "tmpfs", 0, NULL) || mkdir("/tmp/a b", 0755) ||
-        mount("none", "/tmp/a b", "tmpfs", MS_NOEXEC, NULL))
+    if (mount("none", "/tmp", "tmpfs", 0, nullptr) || mkdir("/tmp/a b", 0755) ||
+        mount("none", "/tmp/a b", "tmpfs", MS_NOEXEC, nullptr))
         return 3;
     struct error e;
     struct confinement *c = confinement_new(&options, &e);
@@ -92,7 +92,8 @@ struct daemon {
 /* Starts a daemon in a session of its own, which answers each line with the time on its own clock. */
 static struct daemon start_daemon(void) {
     static const char *const argv[] = {
-        "sh", "-c", "setsid -f bash -c 'echo; while read -r <&3; do echo $EPOCHSECONDS; done'; exec sleep 1000", NULL};
+        "sh", "-c", "setsid -f bash -c 'echo; while read -r <&3; do echo $EPOCHSECONDS; done'; exec sleep 1000",
+        nullptr};
     struct error e;
     int ask[2], hear[2];
     char line[8];
@@ -143,12 +144,12 @@ static void slowness_and_the_exit_of_its_parent_reach_a_daemon(void **state) {
     process_slow(d.parent, 10);
     for (int stopped = 0, ms = 0; !stopped; ms++) {
         assert_true(ms < 60000);
-        poll(NULL, 0, 1);
+        poll(nullptr, 0, 1);
         confinement_each_process(d.confinement, count_stopped_shells, &stopped);
     }
     process_signal(d.parent, SIGTERM);
     assert_int_equal(poll(&(struct pollfd){.fd = process_fd(d.parent), .events = POLLIN}, 1, 60000), 1);
-    assert_true(process_ended(d.parent, NULL));
+    assert_true(process_ended(d.parent, nullptr));
     expect_gone(&d);
 }
 
@@ -158,11 +159,11 @@ static void a_clock_fault_reaches_a_daemon(void **state) {
     char line[32];
     for (int64_t offset_s = 86400; offset_s >= -86400; offset_s -= 86400) {
         struct clock_condition c = {.wall_offset_ns = offset_s * (int64_t)NS_PER_S};
-        time_t before = time(NULL);
-        assert_int_equal(process_clock(d.parent, c, NULL), 0);
+        time_t before = time(nullptr);
+        assert_int_equal(process_clock(d.parent, c, nullptr), 0);
         assert_int_equal(write(d.ask, "\n", 1), 1);
         read_line(d.hear, line, sizeof line);
-        assert_in_range(atoll(line), before + offset_s, time(NULL) + offset_s + 1);
+        assert_in_range(atoll(line), before + offset_s, time(nullptr) + offset_s + 1);
     }
     process_kill(d.parent);
     expect_gone(&d);
@@ -171,7 +172,7 @@ static void a_clock_fault_reaches_a_daemon(void **state) {
 /* A kill must not hang, wherever it meets an exec. */
 static void processes_can_be_killed_in_the_middle_of_an_exec(void **state) {
     static const char *const argv[] = {"sh", "-c", "for i in 1 2; do sh -c \"$0\" \"$0\" & done; eval \"$0\"",
-                                       "/no/such/program; exec sh -c \"$0\" \"$0\"", NULL};
+                                       "/no/such/program; exec sh -c \"$0\" \"$0\"", nullptr};
     struct error e;
     struct process_options o = {.argv = argv, .output = -1, .network = -1, .pass = -1};
     o.patch_clock = !process_clock_unavailable();
@@ -179,7 +180,7 @@ static void processes_can_be_killed_in_the_middle_of_an_exec(void **state) {
     for (int i = 0; i < 40; i++) {
         struct process *p = process_start(&o, &e);
         if (!p) fail_msg("%s", e.text);
-        poll(NULL, 0, i % 8);
+        poll(nullptr, 0, i % 8);
         if (i % 2) assert_true(process_pause(p));
         assert_true(process_kill(p));
         process_free(p);
@@ -199,5 +200,5 @@ int main(void) {
                                        cmocka_unit_test(a_clock_fault_reaches_a_daemon),
                                        cmocka_unit_test(processes_can_be_killed_in_the_middle_of_an_exec),
                                        cmocka_unit_test(old_kernels_protect_the_same_mounts)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -27,7 +27,7 @@ static void on_sync(void *ctx, uint32_t file, uint64_t cookie) {
 }
 
 static struct disk *setup(struct bench *b, uint64_t seed) {
-    *b = (struct bench){0};
+    *b = (struct bench){};
     prng_seed(&b->prng, seed, 1);
     sim_disk_init(&b->disk, &b->prng, on_sync, b);
     return &b->disk.base;
@@ -47,7 +47,7 @@ static void write_text(struct disk *d, uint32_t file, uint64_t offset, const cha
 static char *contents(struct disk *d, const char *name) {
     uint32_t file;
     uint64_t size;
-    if (d->ops->open(d, name, false, &file)) return NULL;
+    if (d->ops->open(d, name, false, &file)) return nullptr;
     assert_int_equal(d->ops->size(d, file, &size), 0);
     char *text = xcalloc(1, (size_t)size + 1);
     assert_int_equal(d->ops->read(d, file, 0, text, (size_t)size), 0);
@@ -101,7 +101,7 @@ static void a_killed_process_leaves_the_page_cache(void **state) {
     assert_int_equal(d->ops->write(d, file, 0, "x", 1), -EBADF);
     expect(d, "f", "cached");
     sim_disk_power_loss(&b.disk, all_lost);
-    expect(d, "f", NULL);
+    expect(d, "f", nullptr);
     sim_disk_free(&b.disk);
 }
 
@@ -272,7 +272,7 @@ static void a_sync_of_a_new_file_makes_its_name_durable(void **state) {
     write_text(d, open_file(d, "other"), 0, "o");
     sim_disk_power_loss(&b.disk, all_lost);
     expect(d, "synced", "s");
-    expect(d, "other", NULL);
+    expect(d, "other", nullptr);
     sim_disk_free(&b.disk);
 }
 
@@ -283,10 +283,10 @@ static void removals_are_durable_after_sync_dir(void **state) {
         make_file(d, "c", "C");
         assert_int_equal(d->ops->remove(d, "c"), 0);
         assert_int_equal(d->ops->remove(d, "c"), -ENOENT);
-        expect(d, "c", NULL);
+        expect(d, "c", nullptr);
         if (synced) assert_int_equal(d->ops->sync_dir(d), 0);
         sim_disk_power_loss(&b.disk, all_lost);
-        expect(d, "c", synced ? NULL : "C");
+        expect(d, "c", synced ? nullptr : "C");
         sim_disk_free(&b.disk);
     }
 }
@@ -311,7 +311,7 @@ static void an_open_file_outlives_its_name(void **state) {
     write_text(d, file, 0, "data");
     assert_int_equal(d->ops->remove(d, "f"), 0);
     open_file(d, "g");
-    char text[5] = {0};
+    char text[5] = {};
     assert_int_equal(d->ops->read(d, file, 0, text, 4), 0);
     assert_string_equal(text, "data");
     sim_disk_free(&b.disk);
@@ -395,12 +395,12 @@ static void a_lying_sync_makes_nothing_durable(void **state) {
     assert_int_equal(b.disk.counters.sync_errors, 0);
     assert_true(sim_disk_unsynced(&b.disk) > 0);
     expect(d, "f", "lie"); /* the page cache still has all the data */
-    expect(d, "g", NULL);
+    expect(d, "g", nullptr);
     expect(d, "new", "N");
     sim_disk_power_loss(&b.disk, all_lost);
     expect(d, "f", "old");
     expect(d, "g", "G");
-    expect(d, "new", NULL);
+    expect(d, "new", nullptr);
     sim_disk_free(&b.disk);
 }
 
@@ -440,7 +440,7 @@ static void failed_reads_say_so_and_harm_nothing(void **state) {
     struct disk *d = setup(&b, 1);
     make_file(d, "f", "data");
     uint32_t file = open_file(d, "f"), failed = 0;
-    char text[5] = {0};
+    char text[5] = {};
     b.disk.condition.read_error_ppm = 200000;
     for (uint32_t i = 0; i < 2000; i++) {
         int status = d->ops->read(d, file, 0, text, 4);
@@ -501,7 +501,7 @@ static void two_conditions_add_up(void **state) {
                                .read_error_ppm = 500000,
                                .read_rot_ppm = 1,
                                .io_delay_ns = 4};
-    struct node_condition both = {.disk = a}, alone = {0};
+    struct node_condition both = {.disk = a}, alone = {};
     node_condition_add(&both, &(struct fault_spec){FAULT_DISK, .disk = b});
     node_condition_add(&alone, &(struct fault_spec){FAULT_DISK, .disk = b});
     struct disk_condition sum = both.disk;
@@ -625,7 +625,7 @@ static void removed_files_stay_in_memory_only_for_a_power_loss(void **state) {
         assert_int_equal(d->ops->write(d, open_file(d, "more"), 0, "x", 1), -ENOSPC);
         sim_disk_power_loss(&b.disk, all_lost);
         expect(d, "a", "again");
-        expect(d, "b", expects_none ? NULL : "again");
+        expect(d, "b", expects_none ? nullptr : "again");
         sim_disk_free(&b.disk);
     }
 }
@@ -677,5 +677,5 @@ int main(void) {
         cmocka_unit_test(reads_past_the_end_fail),
         cmocka_unit_test(a_cleared_disk_repeats_what_a_new_one_did),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

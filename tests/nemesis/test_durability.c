@@ -48,14 +48,14 @@ static void a_sync_covers_only_what_was_written_before_it_began(void **state) {
     ok(&p, "echo 2 >>a; echo 2 >>b; touch c");
     filesystem_capture_sync(p.f, &one);
     ok(&p, "sync b");
-    filesystem_capture_sync(p.f, NULL);
+    filesystem_capture_sync(p.f, nullptr);
     ok(&p, "echo 3 >>b");
     assert_int_equal(filesystem_end_sync(p.f, &all), 0);
     assert_int_equal(filesystem_end_sync(p.f, &one), 0);
     power_loss(&p, all_lost);
     holds(&p, "a", "1\n");
     holds(&p, "b", "1\n2\n");
-    holds(&p, "c", NULL);
+    holds(&p, "c", nullptr);
     teardown(&p);
 }
 
@@ -67,7 +67,7 @@ static void a_write_with_o_dsync_syncs_only_its_own_pages(void **state) {
     close(plain);
     close(synced);
     power_loss(&p, all_lost);
-    char *data = slurp(p.back, "a", NULL);
+    char *data = slurp(p.back, "a", nullptr);
     assert_string_equal(data, "");
     assert_string_equal(data + 8192, "yz");
     free(data);
@@ -81,7 +81,7 @@ static void sync_does_not_return_while_the_power_is_off(void **state) {
     setup(&p);
     for (int off = 0; off <= 1; off++) {
         if (off) filesystem_power_off(p.f);
-        struct process_options o = {.argv = (const char *const[]){"sync", NULL},
+        struct process_options o = {.argv = (const char *const[]){"sync", nullptr},
                                     .output = -1,
                                     .network = -1,
                                     .pass = -1,
@@ -120,7 +120,7 @@ static bool mix_mapped_writes(bool disturbed) {
     struct prng steps;
     prng_seed(&steps, 1, 0);
     bool failed = ftruncate(0, SIZE) || fsync(0);
-    char *map = mmap(NULL, SIZE, PROT_READ | PROT_WRITE, MAP_SHARED, 0, 0);
+    char *map = mmap(nullptr, SIZE, PROT_READ | PROT_WRITE, MAP_SHARED, 0, 0);
     for (int i = 1; i < 100; i++) {
         size_t at = prng_below(&steps, SIZE);
         expected[at] = (char)i;
@@ -163,7 +163,7 @@ static void writeback_makes_old_changes_durable(void **state) {
     ok(&p, "echo old >a; echo old >mapped");
     pid_t child = fork_with_file(&p, "mapped");
     if (child == 0) {
-        volatile char *map = mmap(NULL, 4, PROT_WRITE, MAP_SHARED, 0, 0);
+        volatile char *map = mmap(nullptr, 4, PROT_WRITE, MAP_SHARED, 0, 0);
         map[0] = 'O';
         raise(SIGSTOP);
         map[1] = 'L';
@@ -179,7 +179,7 @@ static void writeback_makes_old_changes_durable(void **state) {
     power_loss(&p, all_lost);
     holds(&p, "a", "old\n");
     holds(&p, "mapped", "Old\n");
-    holds(&p, "b", NULL);
+    holds(&p, "b", nullptr);
     teardown(&p);
 }
 
@@ -303,12 +303,12 @@ static void a_write_does_not_survive_without_an_older_mapped_write_to_its_sector
         ok(&p, "printf .. >a; sync a");
         pid_t child = fork_with_file(&p, "a");
         if (child == 0) {
-            *(volatile char *)mmap(NULL, 2, PROT_WRITE, MAP_SHARED, 0, 0) = '1';
+            *(volatile char *)mmap(nullptr, 2, PROT_WRITE, MAP_SHARED, 0, 0) = '1';
             _exit(pwrite(0, "2", 1, 1) != 1);
         }
         assert_int_equal(wait_for(child), 0);
         power_loss(&p, (struct disk_crash){500000, 0});
-        char *data = slurp(p.back, "a", NULL);
+        char *data = slurp(p.back, "a", nullptr);
         assert_string_not_equal(data, ".2");
         kept += data[1] == '2';
         free(data);
@@ -335,14 +335,14 @@ static void a_sync_covers_the_names_of_its_file(void **state) {
         ok(&p, cases[i].command);
         power_loss(&p, all_lost);
         ok(&p, "printf %s \"$(echo *)\"");
-        char *names = slurp(p.root, "out", NULL);
+        char *names = slurp(p.root, "out", nullptr);
         assert_string_equal(names, cases[i].names);
         free(names);
     }
     filesystem_configure(p.f, (struct filesystem_settings){.folder_sync = true});
     ok(&p, "mv b c; sync c");
     power_loss(&p, all_lost);
-    holds(&p, "c", NULL);
+    holds(&p, "c", nullptr);
     teardown(&p);
 }
 
@@ -467,7 +467,7 @@ static void seek_data_sees_a_mapped_write_into_a_hole(void **state) {
     ok(&p, "truncate -s 12M a");
     pid_t child = fork_with_file(&p, "a");
     if (child == 0) {
-        *(volatile char *)mmap(NULL, 1, PROT_WRITE, MAP_SHARED, 0, STEP) = 'x';
+        *(volatile char *)mmap(nullptr, 1, PROT_WRITE, MAP_SHARED, 0, STEP) = 'x';
         _exit(lseek(0, 0, SEEK_DATA) != STEP || lseek(0, STEP, SEEK_HOLE) > 2 * STEP);
     }
     assert_int_equal(wait_for(child), 0);
@@ -530,5 +530,5 @@ int main(void) {
     };
     unavailable = filesystem_unavailable();
     if (!unavailable && !enter_namespace()) unavailable = "no mount namespace can be made";
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

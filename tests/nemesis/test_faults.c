@@ -47,7 +47,7 @@ static void mistakes_are_found_while_the_scenario_loads(void **state) {
 static void expect_failure(const char *line, const char *message) {
     struct error e = {""};
     char *text = xformat("return { workload = register {}, nemesis = function(cluster)\n%s\nend }", line);
-    struct script *s = load_text(text, &(struct script_options){.sets = NULL}, &e);
+    struct script *s = load_text(text, &(struct script_options){.sets = nullptr}, &e);
     if (!s) fail_msg("%s", e.text);
     struct quiet_world *w = quiet_world_new(5);
     struct history *h = history_new();
@@ -76,5 +76,5 @@ int main(void) {
         cmocka_unit_test(mistakes_are_found_while_the_scenario_loads),
         cmocka_unit_test(mistakes_in_a_nemesis_are_reported_with_their_line),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -129,7 +129,7 @@ static void a_power_loss_loses_unsynced_data(void **state) {
     assert_int_equal(filesystem_unsynced(p.f), 0);
     holds(&p, "f", "old");
     holds(&p, "never", "");
-    holds(&p, "after", NULL);
+    holds(&p, "after", nullptr);
     ok(&p, "test \"$(cat f)\" = old; test ! -e after");
     teardown(&p);
 }
@@ -171,8 +171,8 @@ static void a_power_loss_undoes_unsynced_name_changes(void **state) {
     ok(&p, "test ! -e n; test ! -e l; test \"$(ls | tr '\\n' ' ')\" = 'a b c d '");
     ok(&p, "rm a; mv b c; sync .");
     power_loss(&p, all_lost);
-    holds(&p, "a", NULL);
-    holds(&p, "b", NULL);
+    holds(&p, "a", nullptr);
+    holds(&p, "b", nullptr);
     holds(&p, "c", "2");
     teardown(&p);
 }
@@ -188,21 +188,21 @@ static void names_survive_in_the_order_of_their_changes(void **state) {
         for (bool gap = false; kept < 4 && !gap; kept += !gap) {
             char name[16];
             snprintf(name, sizeof name, kept % 2 ? "d/f%d" : "f%d", kept + 1);
-            char *found = slurp(p.back, name, NULL);
+            char *found = slurp(p.back, name, nullptr);
             gap = !found;
             free(found);
         }
         for (int i = kept + 1; i <= 4; i++) {
             char name[16];
             snprintf(name, sizeof name, i % 2 ? "f%d" : "d/f%d", i);
-            holds(&p, name, NULL);
+            holds(&p, name, nullptr);
         }
         some = some || (kept > 0 && kept < 4);
     }
     assert_true(some);
     ok(&p, "mkdir e; : >old; sync .; mv old renamed; : >e/new; sync e/new");
     power_loss(&p, all_lost);
-    holds(&p, "old", NULL);
+    holds(&p, "old", nullptr);
     holds(&p, "renamed", "");
     teardown(&p);
 }
@@ -222,7 +222,7 @@ enum operation { OP_CREATE, OP_WRITE, OP_TRUNCATE, OP_SYNC, OP_REMOVE, OP_SYNC_F
 static void models_open(struct models *m) {
     setup(&m->mount);
     prng_seed(&m->disk_prng, 1, 0);
-    sim_disk_init(&m->sim, &m->disk_prng, NULL, NULL);
+    sim_disk_init(&m->sim, &m->disk_prng, nullptr, nullptr);
 }
 
 static void models_close(struct models *m) {
@@ -277,7 +277,7 @@ static void assert_same_file(struct models *m, const char *name) {
     uint64_t simulated_size;
     size_t size = 0;
     char *mounted = slurp(m->mount.top, name, &size);
-    assert_int_equal(d->ops->open(d, name, false, &file) == 0, mounted != NULL);
+    assert_int_equal(d->ops->open(d, name, false, &file) == 0, mounted != nullptr);
     if (!mounted) return;
     assert_int_equal(d->ops->size(d, file, &simulated_size), 0);
     assert_int_equal(simulated_size, size);
@@ -318,9 +318,9 @@ static void both_disk_models_keep_the_same_data_after_a_power_loss(void **state)
 static void the_disk_models_differ_in_the_order_in_which_name_changes_are_lost(void **state) {
     struct models m;
     models_open(&m);
-    models_apply(&m, OP_CREATE, "older", NULL);
-    models_apply(&m, OP_CREATE, "newer", NULL);
-    models_apply(&m, OP_SYNC, "newer", NULL);
+    models_apply(&m, OP_CREATE, "older", nullptr);
+    models_apply(&m, OP_CREATE, "newer", nullptr);
+    models_apply(&m, OP_SYNC, "newer", nullptr);
     models_lose_power(&m, all_lost);
     assert_true(mount_has(&m, "newer") && mount_has(&m, "older"));
     assert_true(sim_has(&m, "newer") && !sim_has(&m, "older"));
@@ -330,8 +330,8 @@ static void the_disk_models_differ_in_the_order_in_which_name_changes_are_lost(v
         char older[16], newer[16];
         snprintf(older, sizeof older, "older%d", round);
         snprintf(newer, sizeof newer, "newer%d", round);
-        models_apply(&m, OP_CREATE, older, NULL);
-        models_apply(&m, OP_CREATE, newer, NULL);
+        models_apply(&m, OP_CREATE, older, nullptr);
+        models_apply(&m, OP_CREATE, newer, nullptr);
         models_lose_power(&m, (struct disk_crash){.keep_ppm = PPM / 2});
         assert_false(mount_has(&m, newer) && !mount_has(&m, older));
         sim_reordered |= sim_has(&m, newer) && !sim_has(&m, older);
@@ -372,7 +372,7 @@ static void an_older_write_may_go_and_a_newer_one_stay(void **state) {
         ok(&p, "printf %514s >f; sync f; printf aaaa | dd of=f conv=notrunc; "
                "printf cc | dd of=f bs=512 seek=1 conv=notrunc");
         power_loss(&p, (struct disk_crash){500000, 0});
-        char *data = slurp(p.back, "f", NULL);
+        char *data = slurp(p.back, "f", nullptr);
         assert_int_equal(strlen(data), 514);
         seen = data[0] == ' ' && strcmp(data + 512, "cc") == 0;
         free(data);
@@ -387,7 +387,7 @@ static void a_lying_sync_is_found_out_by_a_power_loss(void **state) {
     ok(&p, "printf old >f; sync f");
     filesystem_condition(p.f, &(struct disk_condition){.sync_lie_ppm = 1000000});
     ok(&p, "printf lie | dd of=f conv=fsync,notrunc");
-    filesystem_condition(p.f, &(struct disk_condition){0});
+    filesystem_condition(p.f, &(struct disk_condition){});
     assert_int_equal(counters(&p).syncs_lied, 1);
     holds(&p, "f", "lie");
     power_loss(&p, all_lost);
@@ -407,7 +407,7 @@ static void syncs_writes_and_reads_fail(void **state) {
     filesystem_condition(p.f, &(struct disk_condition){.read_error_ppm = 1000000});
     assert_int_not_equal(shell(&p, "cat f"), 0);
     assert_int_not_equal(shell(&p, "cat f"), 0);
-    filesystem_condition(p.f, &(struct disk_condition){0});
+    filesystem_condition(p.f, &(struct disk_condition){});
     ok(&p, "test \"$(cat f)\" = new");
     struct disk_counters c = counters(&p);
     assert_int_equal(c.sync_errors, 1);
@@ -423,10 +423,10 @@ static void a_failed_sync_loses_for_good(void **state) {
         ok(&p, "printf %-512s old >f; sync f"); /* a later write to the same sector would store it again */
         filesystem_condition(p.f, &(struct disk_condition){.sync_error_ppm = 1000000});
         assert_int_not_equal(shell(&p, "printf new | dd of=f conv=fsync,notrunc"), 0);
-        filesystem_condition(p.f, &(struct disk_condition){0});
+        filesystem_condition(p.f, &(struct disk_condition){});
         ok(&p, "printf '!' >>f; sync f");
         power_loss(&p, all_kept);
-        char *data = slurp(p.back, "f", NULL);
+        char *data = slurp(p.back, "f", nullptr);
         assert_string_equal(data + 512, "!");
         lost += strncmp(data, "old", 3) == 0;
         kept += strncmp(data, "new", 3) == 0;
@@ -443,7 +443,7 @@ static void rot_is_one_bit_of_what_is_read(void **state) {
     ok(&p, "head -c 4096 /dev/zero >f; sync f; cat f >/dev/null");
     filesystem_condition(p.f, &(struct disk_condition){.read_rot_ppm = 1000000});
     for (int i = 0; i < 3; i++) ok(&p, "test $(cmp -l f /dev/zero 2>/dev/null | wc -l) -ge 1");
-    filesystem_condition(p.f, &(struct disk_condition){0});
+    filesystem_condition(p.f, &(struct disk_condition){});
     ok(&p, "test $(cmp -l f /dev/zero 2>/dev/null | wc -l) = 0");
     assert_true(counters(&p).bits_rotted >= 3);
     teardown(&p);
@@ -466,7 +466,7 @@ static void a_full_disk_says_so(void **state) {
 static pid_t start_sync(const struct place *p, const char *name) {
     pid_t child = fork();
     if (child) return child;
-    if (chdir(p->top) == 0) execlp("sync", "sync", name, (char *)NULL);
+    if (chdir(p->top) == 0) execlp("sync", "sync", name, (char *)nullptr);
     _exit(127);
 }
 
@@ -482,7 +482,7 @@ static void a_power_loss_aborts_a_running_sync(void **state) {
     assert_int_equal(waitpid(child, &status, 0), child);
     assert_true(WIFEXITED(status) && WEXITSTATUS(status) == 1);
     assert_int_not_equal(shell(&p, "sync f"), 0);
-    filesystem_configure(p.f, (struct filesystem_settings){0});
+    filesystem_configure(p.f, (struct filesystem_settings){});
     power_loss(&p, all_lost);
     holds(&p, "f", "old");
     ok(&p, "printf newest >f; sync f");
@@ -592,5 +592,5 @@ int main(void) {
     };
     unavailable = filesystem_unavailable();
     if (!unavailable && !enter_namespace()) unavailable = "no mount namespace can be made";
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -27,14 +27,14 @@
 #define PATIENCE_MS 60000
 #define WEEK_NS (INT64_C(7) * 86400 * (int64_t)NS_PER_S)
 
-#define RUN(...) ((const char *const[]){__VA_ARGS__, NULL})
+#define RUN(...) ((const char *const[]){__VA_ARGS__, nullptr})
 
 static struct process_options plain(const char *const *argv) {
     return (struct process_options){.argv = argv, .output = -1, .network = -1, .pass = -1};
 }
 
 static struct process *start(const struct process_options *o) {
-    struct error e = {{0}};
+    struct error e = {};
     struct process *p = process_start(o, &e);
     if (!p) fail_msg("%s", e.text);
     return p;
@@ -43,11 +43,11 @@ static struct process *start(const struct process_options *o) {
 static void await_end(struct process *p) {
     struct pollfd f = {.fd = process_fd(p), .events = POLLIN};
     assert_int_equal(poll(&f, 1, PATIENCE_MS), 1);
-    assert_true(process_ended(p, NULL));
+    assert_true(process_ended(p, nullptr));
 }
 
 static void sleep_ms(uint32_t ms) {
-    nanosleep(&(struct timespec){ms / 1000, (long)(ms % 1000) * 1000000}, NULL);
+    nanosleep(&(struct timespec){ms / 1000, (long)(ms % 1000) * 1000000}, nullptr);
 }
 
 static int64_t signed_clock_ns(clockid_t clock) {
@@ -103,11 +103,11 @@ static void inherited_descriptors_are_closed_on_old_kernels_too(void **state) {
 }
 
 static void expect_failure(const struct process_options *o, const char *part) {
-    struct error e = {{0}};
+    struct error e = {};
     assert_null(process_start(o, &e));
     if (!strstr(e.text, part) || !strstr(e.text, o->argv[0]))
         fail_msg("'%s' and '%s' not in: %s", o->argv[0], part, e.text);
-    assert_int_equal(waitpid(-1, NULL, WNOHANG), -1); /* nothing was left */
+    assert_int_equal(waitpid(-1, nullptr, WNOHANG), -1); /* nothing was left */
     assert_int_equal(errno, ECHILD);
 }
 
@@ -124,7 +124,7 @@ static void failed_starts_are_explained(void **state) {
     expect_failure(&o, "No such file");
     o = plain(RUN("/etc/passwd"));
     expect_failure(&o, "Permission denied");
-    assert_null(process_start(&o, NULL));
+    assert_null(process_start(&o, nullptr));
     assert_int_equal(errno, EACCES);
     o = plain(RUN(script));
     expect_failure(&o, "interpreter");
@@ -147,13 +147,13 @@ static void signals_are_as_after_login(void **state) {
     assert_int_equal(pipe2(out, O_CLOEXEC), 0);
     sigemptyset(&usr1);
     sigaddset(&usr1, SIGUSR1);
-    sigprocmask(SIG_BLOCK, &usr1, NULL);
+    sigprocmask(SIG_BLOCK, &usr1, nullptr);
     signal(SIGPIPE, SIG_IGN);
     struct process_options o = plain(RUN("grep", "-E", "SigBlk|SigIgn", "/proc/self/status"));
     o.output = out[1];
     struct process *p = start(&o);
     signal(SIGPIPE, SIG_DFL);
-    sigprocmask(SIG_UNBLOCK, &usr1, NULL);
+    sigprocmask(SIG_UNBLOCK, &usr1, nullptr);
     read_line(out[0], line, sizeof line);
     assert_string_equal(line, "SigBlk:\t0000000000000000");
     read_line(out[0], line, sizeof line);
@@ -173,7 +173,7 @@ static void a_kill_also_ends_the_children(void **state) {
     struct process *p = start(&o);
     close(out[1]);
     assert_int_equal(read(out[0], &byte, 1), 1);
-    assert_false(process_ended(p, NULL));
+    assert_false(process_ended(p, nullptr));
     uint64_t cpu_ns = process_cpu_ns(p);
     assert_true(process_kill(p));
     assert_true(process_ended(p, &status));
@@ -202,14 +202,14 @@ static void a_child_dies_with_its_parent(void **state) {
         struct process_options o = plain(RUN("sh", "-c", "echo; read line <&3"));
         o.pass = never[0];
         o.output = out[1];
-        o.patch_clock = process_clock_unavailable() == NULL;
-        process_start(&o, NULL);
+        o.patch_clock = process_clock_unavailable() == nullptr;
+        process_start(&o, nullptr);
         for (;;) pause();
     }
     close(out[1]);
     assert_int_equal(read(out[0], &byte, 1), 1);
     kill(parent, SIGKILL);
-    assert_int_equal(waitpid(parent, NULL, 0), parent);
+    assert_int_equal(waitpid(parent, nullptr, 0), parent);
     struct pollfd f = {.fd = out[0], .events = POLLIN};
     assert_int_equal(poll(&f, 1, PATIENCE_MS), 1);
     assert_int_equal(read(out[0], &byte, 1), 0);
@@ -343,11 +343,11 @@ static int print_clocks(void) {
         struct timeval tv;
         struct timezone zone;
         time_t coarse, same = time(&coarse);
-        bool odd = same != coarse || gettimeofday(&tv, &zone) || clock_gettime(1000, &(struct timespec){0}) != -1 ||
-                   errno != EINVAL || gettimeofday(&tv, NULL);
+        bool odd = same != coarse || gettimeofday(&tv, &zone) || clock_gettime(1000, &(struct timespec){}) != -1 ||
+                   errno != EINVAL || gettimeofday(&tv, nullptr);
         printf("%lld %lld %lld %lld %lld %d\n", (long long)signed_clock_ns(CLOCK_REALTIME),
                (long long)signed_clock_ns(CLOCK_MONOTONIC), (long long)signed_clock_ns(CLOCK_BOOTTIME),
-               (long long)time(NULL), (long long)tv.tv_sec * 1000000 + tv.tv_usec, odd);
+               (long long)time(nullptr), (long long)tv.tv_sec * 1000000 + tv.tv_usec, odd);
         fflush(stdout);
     }
     return 0;
@@ -411,7 +411,7 @@ static void expect_clocks(struct clock_child *t, int64_t wall_offset_ns, int64_t
 static void an_offset_moves_the_wall_clocks_alone(void **state) {
     require_clock();
     struct clock_child t = clock_child_start();
-    struct error e = {{0}};
+    struct error e = {};
     expect_clocks(&t, 0, 0);
     static const int64_t offsets[] = {3600 * (int64_t)NS_PER_S, -86400 * (int64_t)NS_PER_S, 1, 0,
                                       (int64_t)40 * 365 * 86400 * (int64_t)NS_PER_S};
@@ -420,7 +420,7 @@ static void an_offset_moves_the_wall_clocks_alone(void **state) {
             fail_msg("%s", e.text);
         expect_clocks(&t, offsets[i], 0);
     }
-    assert_int_equal(process_clock(t.process, (struct clock_condition){0}, &e), 0);
+    assert_int_equal(process_clock(t.process, (struct clock_condition){}, &e), 0);
     expect_clocks(&t, 0, 0);
     assert_int_equal(process_clock(t.process, (struct clock_condition){.drift_ppm = 1000000}, &e), -1);
     assert_non_null(strstr(e.text, "ppm"));
@@ -443,7 +443,7 @@ static struct span wall_ahead(struct clock_child *t) {
 static struct span drift_for(struct clock_child *t, int32_t ppm, int64_t ns) {
     struct clock_readings last = read_child_clocks(t);
     int64_t before = signed_clock_ns(CLOCK_MONOTONIC);
-    assert_int_equal(process_clock(t->process, (struct clock_condition){.drift_ppm = ppm}, NULL), 0);
+    assert_int_equal(process_clock(t->process, (struct clock_condition){.drift_ppm = ppm}, nullptr), 0);
     int64_t begun = signed_clock_ns(CLOCK_MONOTONIC);
     while (signed_clock_ns(CLOCK_MONOTONIC) < begun + ns) {
         struct clock_readings now = read_child_clocks(t);
@@ -451,7 +451,7 @@ static struct span drift_for(struct clock_child *t, int32_t ppm, int64_t ns) {
         last = now;
     }
     int64_t ending = signed_clock_ns(CLOCK_MONOTONIC);
-    assert_int_equal(process_clock(t->process, (struct clock_condition){0}, NULL), 0);
+    assert_int_equal(process_clock(t->process, (struct clock_condition){}, nullptr), 0);
     return (struct span){ending - begun, signed_clock_ns(CLOCK_MONOTONIC) - before};
 }
 
@@ -487,7 +487,7 @@ static void date_prints_the_changed_clock(void **state) {
     o.patch_clock = true;
     struct process *p = start(&o);
     int64_t week_ago_s = (signed_clock_ns(CLOCK_REALTIME) - WEEK_NS) / (int64_t)NS_PER_S, said_s;
-    assert_int_equal(process_clock(p, (struct clock_condition){.wall_offset_ns = -WEEK_NS}, NULL), 0);
+    assert_int_equal(process_clock(p, (struct clock_condition){.wall_offset_ns = -WEEK_NS}, nullptr), 0);
     do { /* its earlier output comes first, perhaps from an earlier second */
         read_line(out[0], line, sizeof line);
         said_s = atoll(line);
@@ -497,7 +497,7 @@ static void date_prints_the_changed_clock(void **state) {
     o.argv = RUN("date", "+%s");
     p = start(&o);
     await_end(p);
-    assert_int_equal(process_clock(p, (struct clock_condition){.wall_offset_ns = 1}, NULL), -1);
+    assert_int_equal(process_clock(p, (struct clock_condition){.wall_offset_ns = 1}, nullptr), -1);
     process_free(p);
     close(out[0]), close(out[1]);
 }
@@ -506,7 +506,7 @@ static void the_clock_stays_changed_after_an_exec(void **state) {
     require_clock();
     int out[2], go[2];
     char line[64];
-    struct error e = {{0}};
+    struct error e = {};
     assert_int_equal(pipe2(out, O_CLOEXEC) | pipe2(go, O_CLOEXEC), 0);
     struct process_options o =
         plain(RUN("sh", "-c", "read x <&3; /no/such/program 2>/dev/null; date +%s; exec sh -c 'exec date +%s'"));
@@ -514,12 +514,12 @@ static void the_clock_stays_changed_after_an_exec(void **state) {
     o.pass = go[0];
     o.patch_clock = true;
     struct process *p = start(&o);
-    time_t before = time(NULL), week = WEEK_NS / (int64_t)NS_PER_S;
+    time_t before = time(nullptr), week = WEEK_NS / (int64_t)NS_PER_S;
     assert_int_equal(process_clock(p, (struct clock_condition){.wall_offset_ns = WEEK_NS}, &e), 0);
     close(go[1]);
     for (int i = 0; i < 2; i++) { /* of a child, and of the process itself */
         read_line(out[0], line, sizeof line);
-        assert_in_range(atoll(line), before + week, time(NULL) + week + 1);
+        assert_in_range(atoll(line), before + week, time(nullptr) + week + 1);
     }
     process_free(p);
     close(go[0]);
@@ -544,8 +544,8 @@ static void etcd_logs_the_changed_clock(void **state) {
     o.output = out[1];
     o.patch_clock = true;
     struct process *p = start(&o);
-    assert_int_equal(process_clock(p, (struct clock_condition){.wall_offset_ns = -WEEK_NS}, NULL), 0);
-    time_t ago = time(NULL) - WEEK_NS / (int64_t)NS_PER_S;
+    assert_int_equal(process_clock(p, (struct clock_condition){.wall_offset_ns = -WEEK_NS}, nullptr), 0);
+    time_t ago = time(nullptr) - WEEK_NS / (int64_t)NS_PER_S;
     strftime(day, sizeof day, "%Y-%m-%d", localtime(&ago));
     do read_line(out[0], line, sizeof line);
     while (!strstr(line, day)); /* Go's clock, not libc's */
@@ -573,5 +573,5 @@ int main(int argc, char **argv) {
         cmocka_unit_test(the_clock_stays_changed_after_an_exec),
         cmocka_unit_test(etcd_logs_the_changed_clock),
     };
-    return cmocka_run_group_tests_name("process", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("process", tests, nullptr, nullptr);
 }

@@ -11,7 +11,7 @@
 static void expect_requests(const char *stream, uint32_t count, const char *last_method, const char *last_path) {
     for (size_t step = 1, size = strlen(stream); step <= size; step++) {
         struct request_reader *r = request_reader_new();
-        struct request_heads heads = {0};
+        struct request_heads heads = {};
         uint32_t found = 0;
         for (size_t at = 0; at < size; at += step) {
             heads = request_reader_read(r, bytes_of(stream + at, MIN(step, size - at)));
@@ -82,5 +82,5 @@ int main(void) {
         cmocka_unit_test(other_protocols_have_no_requests),
         cmocka_unit_test(a_reader_that_joins_within_a_body_finds_the_next_request),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

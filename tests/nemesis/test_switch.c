@@ -64,7 +64,7 @@ static int socket_at(struct stage *t, uint32_t endpoint, int type, uint16_t port
 
 static void stage_open(struct stage *t, const struct switch_options *more) {
     if (unavailable) skip_because(unavailable);
-    *t = (struct stage){0};
+    *t = (struct stage){};
     const struct network_options no = {.endpoints = ENDPOINTS, .has_multicast = true};
     if (network_make(&t->network, &no, &t->e)) fail_msg("%s", t->e.text);
     assert_int_equal(network_enter(t->network.fabric, &t->e), 0);
@@ -87,7 +87,7 @@ static void stage_close(struct stage *t) {
 }
 
 static uint32_t rule(struct stage *t, uint32_t from, uint32_t to, struct link_condition c, const char *filter) {
-    uint32_t links[ENDPOINTS_MAX] = {0};
+    uint32_t links[ENDPOINTS_MAX] = {};
     links[from] = UINT32_C(1) << to;
     uint32_t id = switch_rule_add(t->s, links, &c, filter, &t->e);
     if (!id) fail_msg("%s", t->e.text);
@@ -177,14 +177,14 @@ static uint64_t checksum_errors(struct stage *t, uint32_t endpoint) {
 static void nothing_crosses_a_cut_and_all_crosses_again_after_it(void **state) {
     struct stage t;
     struct message m;
-    stage_open(&t, &(struct switch_options){0});
+    stage_open(&t, &(struct switch_options){});
     for (uint32_t i = 0; i < CHUNK; i++) send_to(&t, 0, 1, PORT, i);
     for (uint32_t i = 0; i < CHUNK; i++) {
         assert_true(receive(t.udp[1], &m, WAIT_MS));
         assert_int_equal(m.number, i);
     }
-    uint32_t there = rule(&t, 0, 1, (struct link_condition){.cut = true}, NULL);
-    uint32_t back = rule(&t, 1, 0, (struct link_condition){.cut = true}, NULL);
+    uint32_t there = rule(&t, 0, 1, (struct link_condition){.cut = true}, nullptr);
+    uint32_t back = rule(&t, 1, 0, (struct link_condition){.cut = true}, nullptr);
     uint64_t sent = kernel_frames(&t, 0, true), got = kernel_frames(&t, 1, false),
              back_got = kernel_frames(&t, 0, false);
     for (uint32_t i = 0; i < 5 * CHUNK; i++) send_to(&t, 0, 1, PORT, 1000 + i);
@@ -213,9 +213,9 @@ static void a_hold_drops_frames_and_a_late_frame_is_overtaken(void **state) {
     struct stage t;
     struct message m;
     const struct link_condition conditions[] = {{.hold = true}, {.late_ppm = PPM, .late_ns = 3600 * NS_PER_S}};
-    stage_open(&t, &(struct switch_options){0});
+    stage_open(&t, &(struct switch_options){});
     for (uint32_t i = 0; i < 2; i++) {
-        uint32_t id = rule(&t, 0, 1, conditions[i], NULL);
+        uint32_t id = rule(&t, 0, 1, conditions[i], nullptr);
         send_to(&t, 0, 1, PORT, i);
         await_offered(&t, 0, 1, i + 1);
         assert_int_equal(switch_rule_remove(t.s, id).affected, 1);
@@ -230,11 +230,11 @@ static void a_hold_drops_frames_and_a_late_frame_is_overtaken(void **state) {
 static void a_cut_drops_what_is_in_flight(void **state) {
     struct stage t;
     struct message m;
-    stage_open(&t, &(struct switch_options){0});
+    stage_open(&t, &(struct switch_options){});
     switch_link(t.s, 0, 1, 2 * NS_PER_S, 0, 0);
     for (uint32_t i = 0; i < 10; i++) send_to(&t, 0, 1, PORT, i);
     await_offered(&t, 0, 1, 10);
-    uint32_t cut = rule(&t, 0, 1, (struct link_condition){.cut = true}, NULL);
+    uint32_t cut = rule(&t, 0, 1, (struct link_condition){.cut = true}, nullptr);
     for (int i = 0; i < WAIT_MS && counters(&t, 0, 1).cut < 10; i++) usleep(1000);
     struct fault_evidence evidence = switch_rule_remove(t.s, cut);
     assert_int_equal(evidence.affected, 10);
@@ -262,7 +262,7 @@ static void multicast_and_broadcast_reach_the_nodes_over_their_links(void **stat
 
     for (uint32_t i = 0; i < sizeof groups / sizeof *groups; i++) {
         to.sin_addr.s_addr = inet_addr(groups[i]);
-        uint32_t cut = rule(&t, 0, 1, (struct link_condition){.cut = true}, NULL);
+        uint32_t cut = rule(&t, 0, 1, (struct link_condition){.cut = true}, nullptr);
         m = (struct message){.number = 99};
         assert_int_equal(sendto(t.udp[0], &m, sizeof m, 0, (struct sockaddr *)&to, sizeof to), sizeof m);
         await_offered(&t, 0, 1, 2 * i + 1);
@@ -283,8 +283,8 @@ static void multicast_and_broadcast_reach_the_nodes_over_their_links(void **stat
 static void bursts_keep_their_order_and_their_count(void **state) {
     struct stage t;
     struct message m;
-    uint32_t sent[ENDPOINTS] = {0}, got[ENDPOINTS] = {0};
-    stage_open(&t, &(struct switch_options){0});
+    uint32_t sent[ENDPOINTS] = {}, got[ENDPOINTS] = {};
+    stage_open(&t, &(struct switch_options){});
     uint64_t before[] = {0, kernel_frames(&t, 1, false), kernel_frames(&t, 2, false)};
     for (uint32_t burst = 0; burst < 20; burst++) {
         for (uint32_t i = 0; i < CHUNK; i++) {
@@ -336,24 +336,24 @@ static void assert_binomial(uint64_t seen, uint64_t n, double p) {
 
 static void losses_match_the_requested_rate_and_the_counters(void **state) {
     struct stage t;
-    stage_open(&t, &(struct switch_options){0});
-    uint32_t a = rule(&t, 0, 1, (struct link_condition){.loss_ppm = 200000}, NULL);
-    uint32_t b = rule(&t, 0, 1, (struct link_condition){.loss_ppm = 100000}, NULL);
-    uint32_t got = send_frames(&t, 10000, NULL, NULL);
+    stage_open(&t, &(struct switch_options){});
+    uint32_t a = rule(&t, 0, 1, (struct link_condition){.loss_ppm = 200000}, nullptr);
+    uint32_t b = rule(&t, 0, 1, (struct link_condition){.loss_ppm = 100000}, nullptr);
+    uint32_t got = send_frames(&t, 10000, nullptr, nullptr);
     assert_binomial(got, 10000, 0.8 * 0.9);
     struct fault_evidence evidence = switch_rule_remove(t.s, a);
     assert_int_equal(evidence.offered, 10000);
     assert_int_equal(evidence.affected, 10000 - got);
     switch_rule_remove(t.s, b);
-    assert_int_equal(send_frames(&t, 1000, NULL, NULL), 1000);
+    assert_int_equal(send_frames(&t, 1000, nullptr, nullptr), 1000);
     stage_close(&t);
 }
 
 static void doubled_frames_arrive_twice(void **state) {
     struct stage t;
-    stage_open(&t, &(struct switch_options){0});
-    uint32_t id = rule(&t, 0, 1, (struct link_condition){.duplicate_ppm = 300000}, NULL);
-    uint32_t got = send_frames(&t, 5000, NULL, NULL);
+    stage_open(&t, &(struct switch_options){});
+    uint32_t id = rule(&t, 0, 1, (struct link_condition){.duplicate_ppm = 300000}, nullptr);
+    uint32_t got = send_frames(&t, 5000, nullptr, nullptr);
     assert_binomial(got - 5000, 5000, 0.3);
     assert_int_equal(switch_rule_remove(t.s, id).affected, got - 5000);
     stage_close(&t);
@@ -362,10 +362,10 @@ static void doubled_frames_arrive_twice(void **state) {
 static void a_corrupted_frame_reaches_the_application(void **state) {
     struct stage t;
     uint32_t changed = 0;
-    stage_open(&t, &(struct switch_options){0});
+    stage_open(&t, &(struct switch_options){});
     uint64_t errors = checksum_errors(&t, 1);
-    uint32_t id = rule(&t, 0, 1, (struct link_condition){.corrupt_ppm = 300000}, NULL);
-    assert_int_equal(send_frames(&t, 3000, &changed, NULL), 3000);
+    uint32_t id = rule(&t, 0, 1, (struct link_condition){.corrupt_ppm = 300000}, nullptr);
+    assert_int_equal(send_frames(&t, 3000, &changed, nullptr), 3000);
     struct fault_evidence evidence = switch_rule_remove(t.s, id);
     assert_binomial(evidence.affected, 3000, 0.3);
     /* we miss flips that leave the frame's number in range: 12 of 512 bits */
@@ -377,10 +377,10 @@ static void a_corrupted_frame_reaches_the_application(void **state) {
 static void a_damaged_frame_is_dropped_by_the_kernel_that_receives_it(void **state) {
     struct stage t;
     uint32_t changed = 0;
-    stage_open(&t, &(struct switch_options){0});
+    stage_open(&t, &(struct switch_options){});
     uint64_t errors = checksum_errors(&t, 1);
-    uint32_t id = rule(&t, 0, 1, (struct link_condition){.damage_ppm = 300000}, NULL);
-    uint32_t got = send_frames(&t, 3000, &changed, NULL);
+    uint32_t id = rule(&t, 0, 1, (struct link_condition){.damage_ppm = 300000}, nullptr);
+    uint32_t got = send_frames(&t, 3000, &changed, nullptr);
     struct fault_evidence evidence = switch_rule_remove(t.s, id);
     assert_binomial(evidence.affected, 3000, 0.3);
     assert_int_equal(got, 3000 - evidence.affected);
@@ -444,7 +444,7 @@ static void join(struct stage *t, int listener, int ends[2]) {
     struct sockaddr_in a = address_of(t, 1, PORT);
     ends[0] = socket_at(t, 0, SOCK_STREAM, 0);
     assert_int_equal(connect(ends[0], (struct sockaddr *)&a, sizeof a), 0);
-    ends[1] = accept(listener, NULL, NULL);
+    ends[1] = accept(listener, nullptr, nullptr);
     assert_true(ends[1] >= 0);
     for (int i = 0; i < 2; i++) setsockopt(ends[i], SOL_SOCKET, SO_RCVTIMEO, &wait, sizeof wait);
 }
@@ -460,7 +460,7 @@ static void expect_talk(const int ends[2]) {
 static void a_reset_cuts_both_ends_of_old_connections_and_no_new_one(void **state) {
     struct stage t;
     int old[2][2], fresh[2];
-    stage_open(&t, &(struct switch_options){0});
+    stage_open(&t, &(struct switch_options){});
     int listener = socket_at(&t, 1, SOCK_STREAM, PORT);
     assert_int_equal(listen(listener, 4), 0);
     for (int i = 0; i < 2; i++) {
@@ -468,7 +468,7 @@ static void a_reset_cuts_both_ends_of_old_connections_and_no_new_one(void **stat
         expect_talk(old[i]);
     }
     uint32_t links[ENDPOINTS_MAX] = {2, 1};
-    uint32_t id = switch_rule_add(t.s, links, &(struct link_condition){.reset_ns = 1}, NULL, &t.e);
+    uint32_t id = switch_rule_add(t.s, links, &(struct link_condition){.reset_ns = 1}, nullptr, &t.e);
     assert_int_not_equal(id, 0);
     join(&t, listener, fresh);
     for (int i = 0; i < 2; i++) { /* the client speaks first, then the server */
@@ -497,20 +497,20 @@ static void a_reset_cuts_both_ends_of_old_connections_and_no_new_one(void **stat
 static void jitter_keeps_the_order_and_reordering_does_not(void **state) {
     struct stage t;
     uint32_t inversions = 0;
-    stage_open(&t, &(struct switch_options){0});
+    stage_open(&t, &(struct switch_options){});
     uint32_t jitter =
-        rule(&t, 0, 1, (struct link_condition){.delay_ns = 5 * NS_PER_MS, .jitter_ns = 5 * NS_PER_MS}, NULL);
-    assert_int_equal(send_frames(&t, 1000, NULL, &inversions), 1000);
+        rule(&t, 0, 1, (struct link_condition){.delay_ns = 5 * NS_PER_MS, .jitter_ns = 5 * NS_PER_MS}, nullptr);
+    assert_int_equal(send_frames(&t, 1000, nullptr, &inversions), 1000);
     assert_int_equal(inversions, 0);
-    uint32_t reorder = rule(&t, 0, 1, (struct link_condition){.reorder_ppm = 200000}, NULL);
-    assert_int_equal(send_frames(&t, 1000, NULL, &inversions), 1000);
+    uint32_t reorder = rule(&t, 0, 1, (struct link_condition){.reorder_ppm = 200000}, nullptr);
+    assert_int_equal(send_frames(&t, 1000, nullptr, &inversions), 1000);
     assert_true(inversions > 20);
     assert_binomial(switch_rule_remove(t.s, reorder).affected, 1000, 0.2);
     assert_int_equal(switch_rule_remove(t.s, jitter).affected, 2000);
     /* reordering alone, on a link without latency */
     inversions = 0;
-    reorder = rule(&t, 0, 1, (struct link_condition){.reorder_ppm = 200000}, NULL);
-    assert_int_equal(send_frames(&t, 1000, NULL, &inversions), 1000);
+    reorder = rule(&t, 0, 1, (struct link_condition){.reorder_ppm = 200000}, nullptr);
+    assert_int_equal(send_frames(&t, 1000, nullptr, &inversions), 1000);
     assert_true(inversions > 20);
     stage_close(&t);
 }
@@ -525,10 +525,10 @@ static void *echo(void *argument) {
     const struct connection *c = argument;
     char byte;
     while (recv(c->there, &byte, 1, 0) == 1) {
-        if (c->wait_ns) clock_nanosleep(CLOCK_MONOTONIC, 0, &(struct timespec){.tv_nsec = (long)c->wait_ns}, NULL);
+        if (c->wait_ns) clock_nanosleep(CLOCK_MONOTONIC, 0, &(struct timespec){.tv_nsec = (long)c->wait_ns}, nullptr);
         if (send(c->there, &byte, 1, MSG_NOSIGNAL) != 1) break;
     }
-    return NULL;
+    return nullptr;
 }
 
 static void connect_tcp(struct stage *t, struct connection *c, uint16_t port, uint64_t wait_ns) {
@@ -538,16 +538,16 @@ static void connect_tcp(struct stage *t, struct connection *c, uint16_t port, ui
     c->here = socket_at(t, 0, SOCK_STREAM, 0);
     struct sockaddr_in a = address_of(t, 1, port);
     assert_int_equal(connect(c->here, (struct sockaddr *)&a, sizeof a), 0);
-    c->there = accept(listener, NULL, NULL);
+    c->there = accept(listener, nullptr, nullptr);
     assert_true(c->there >= 0);
     close(listener);
-    assert_int_equal(pthread_create(&c->echoes, NULL, echo, c), 0);
+    assert_int_equal(pthread_create(&c->echoes, nullptr, echo, c), 0);
 }
 
 static void disconnect(struct connection *c) {
     shutdown(c->here, SHUT_RDWR);
     shutdown(c->there, SHUT_RDWR);
-    pthread_join(c->echoes, NULL);
+    pthread_join(c->echoes, nullptr);
     close(c->here);
     close(c->there);
 }
@@ -584,7 +584,7 @@ static void tcp_sees_the_delay_that_was_asked_for(void **state) {
     struct stage t;
     struct connection delayed, waiting;
     uint64_t trips[PINGS], fastest = UINT64_MAX;
-    stage_open(&t, &(struct switch_options){0});
+    stage_open(&t, &(struct switch_options){});
     connect_tcp(&t, &delayed, PORT, 0);
     connect_tcp(&t, &waiting, PORT + 1, DELAY_NS);
     uint32_t id = rule(&t, 0, 1, (struct link_condition){.delay_ns = DELAY_NS}, "tcp dst port 7400");
@@ -614,16 +614,16 @@ static void tcp_sees_the_delay_that_was_asked_for(void **state) {
 static void a_rate_limit_holds_frames_up_and_its_queue_ends(void **state) {
     struct stage t;
     struct message m;
-    stage_open(&t, &(struct switch_options){0});
+    stage_open(&t, &(struct switch_options){});
     /* a frame has 42 bytes of headers and 64 of payload: 106 bytes, 100 a second */
-    uint32_t id = rule(&t, 0, 1, (struct link_condition){.rate_bytes_per_s = 10600}, NULL);
+    uint32_t id = rule(&t, 0, 1, (struct link_condition){.rate_bytes_per_s = 10600}, nullptr);
     uint64_t start = monotonic_ns();
     for (uint32_t i = 0; i < 20; i++) send_to(&t, 0, 1, PORT, i);
     for (uint32_t i = 0; i < 20; i++) assert_true(receive(t.udp[1], &m, WAIT_MS));
     assert_true(monotonic_ns() - start >= 199 * NS_PER_MS);
     assert_int_equal(switch_rule_remove(t.s, id).affected, 20);
     /* one frame a second, so hardly any leaves before all have arrived */
-    id = rule(&t, 0, 1, (struct link_condition){.rate_bytes_per_s = 106}, NULL);
+    id = rule(&t, 0, 1, (struct link_condition){.rate_bytes_per_s = 106}, nullptr);
     for (uint32_t i = 0; i < 10 * CHUNK; i++) {
         send_to(&t, 0, 1, PORT, i);
         if (i % CHUNK == CHUNK - 1) await_offered(&t, 0, 1, 20 + i + 1);
@@ -636,7 +636,7 @@ static void a_rate_limit_holds_frames_up_and_its_queue_ends(void **state) {
 static void a_filter_hits_only_what_matches(void **state) {
     struct stage t;
     struct message m;
-    stage_open(&t, &(struct switch_options){0});
+    stage_open(&t, &(struct switch_options){});
     int other = socket_at(&t, 1, SOCK_DGRAM, PORT + 1);
     uint32_t cut = rule(&t, 0, 1, (struct link_condition){.cut = true}, "udp dst port 7401");
     uint32_t slow = rule(&t, 0, 1, (struct link_condition){.delay_ns = 300 * NS_PER_MS}, "udp dst port 7402");
@@ -682,11 +682,11 @@ static void log_and_captures_record_what_happened(void **state) {
     assert_non_null(mkdtemp(folder));
     char *log_path = xformat("%s/switch.jsonl", folder);
     stage_open(&t, &(struct switch_options){.log_path = log_path, .pcap_folder = folder, .pcap_snap_bytes = 60});
-    send_frames(&t, CHUNK, NULL, NULL);
+    send_frames(&t, CHUNK, nullptr, nullptr);
     uint32_t id = rule(&t, 0, 1, (struct link_condition){.cut = true}, "udp");
-    send_frames(&t, CHUNK, NULL, NULL);
+    send_frames(&t, CHUNK, nullptr, nullptr);
     switch_rule_remove(t.s, id);
-    assert_int_equal(send_frames(&t, CHUNK, NULL, NULL), CHUNK);
+    assert_int_equal(send_frames(&t, CHUNK, nullptr, nullptr), CHUNK);
     stage_close(&t);
 
     FILE *f = fopen(log_path, "re");
@@ -694,7 +694,7 @@ static void log_and_captures_record_what_happened(void **state) {
     static const char *const events[] = {"rule_add", "rule_remove"};
     json_int_t last_ns = 0;
     for (int i = 0; i < 2; i++) {
-        json_t *line = json_loadf(f, JSON_DISABLE_EOF_CHECK, NULL);
+        json_t *line = json_loadf(f, JSON_DISABLE_EOF_CHECK, nullptr);
         assert_non_null(line);
         assert_string_equal(json_string_value(json_object_get(line, "event")), events[i]);
         assert_true(json_integer_value(json_object_get(line, "t_ns")) >= last_ns);
@@ -723,7 +723,7 @@ static void log_and_captures_record_what_happened(void **state) {
 
 static void a_missing_interface_is_named(void **state) {
     if (unavailable) skip_because(unavailable);
-    struct error e = {{0}};
+    struct error e = {};
     struct switch_options o = {.endpoints = 1, .ports = {{.interface = "harrow-none"}}};
     assert_null(switch_new(&o, &e));
     assert_non_null(strstr(e.text, "harrow-none"));
@@ -731,7 +731,7 @@ static void a_missing_interface_is_named(void **state) {
 
 int main(void) {
     unavailable = namespaces_unavailable();
-    struct error e = {{0}};
+    struct error e = {};
     if (!unavailable && namespaces_enter(&e)) {
         fprintf(stderr, "%s\n", e.text);
         return 1;
@@ -755,5 +755,5 @@ int main(void) {
         cmocka_unit_test(log_and_captures_record_what_happened),
         cmocka_unit_test(a_missing_interface_is_named),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -30,7 +30,7 @@
 
 #define PATIENCE_MS 60000
 #define ALWAYS 1000000
-#define RUN(...) ((const char *const[]){__VA_ARGS__, NULL})
+#define RUN(...) ((const char *const[]){__VA_ARGS__, nullptr})
 
 static const char *unavailable, *no_mounts;
 
@@ -57,7 +57,7 @@ static void end_program(struct place *p) {
     process_free(p->process);
     close(p->ask);
     close(p->hear);
-    p->process = NULL;
+    p->process = nullptr;
     p->ask = p->hear = -1;
 }
 
@@ -67,7 +67,7 @@ static void remove_place(struct place *p) {
 }
 
 static void start_program(struct place *p, const char *const *argv) {
-    struct error e = {{0}};
+    struct error e = {};
     int ask[2], hear[2];
     assert_int_equal(pipe2(ask, O_CLOEXEC) | pipe2(hear, O_CLOEXEC), 0);
     struct process_options o = {.argv = argv,
@@ -116,7 +116,7 @@ static struct disk_counters counters(const struct place *p) {
 }
 
 static void sleep_ms(uint32_t ms) {
-    nanosleep(&(struct timespec){ms / 1000, (long)(ms % 1000) * 1000000}, NULL);
+    nanosleep(&(struct timespec){ms / 1000, (long)(ms % 1000) * 1000000}, nullptr);
 }
 
 static void a_failed_sync_is_an_error_of_the_program(void **state) {
@@ -126,7 +126,7 @@ static void a_failed_sync_is_an_error_of_the_program(void **state) {
     expect(&p, "fine");
     condition(&p, (struct disk_condition){.sync_error_ppm = ALWAYS});
     expect(&p, "sync: error syncing 'f': Input/output error");
-    condition(&p, (struct disk_condition){0});
+    condition(&p, (struct disk_condition){});
     expect(&p, "fine");
     struct disk_counters c = counters(&p);
     assert_true(c.syncs == 3 && c.sync_errors == 1 && c.syncs_stalled == 0 && c.syncs_lied == 0);
@@ -145,7 +145,7 @@ static void a_failed_sync_is_an_error_of_the_program(void **state) {
 static int sync_in_all_ways(void) {
     char byte;
     int fd = open("f", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    void *page = ftruncate(fd, 4096) ? MAP_FAILED : mmap(NULL, 4096, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    void *page = ftruncate(fd, 4096) ? MAP_FAILED : mmap(nullptr, 4096, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     while (read(3, &byte, 1) == 1) {
         int of[4];
         of[0] = fsync(fd) ? errno : 0;
@@ -228,7 +228,7 @@ static void a_stalled_sync_takes_its_time_by_the_programs_own_clock(void **state
         assert_true(atoll(line) >= 300000);
     }
     assert_true(counters(&p).syncs_stalled == 3 && counters(&p).sync_errors == 0);
-    condition(&p, (struct disk_condition){0});
+    condition(&p, (struct disk_condition){});
     uint64_t fastest_us = UINT64_MAX;
     for (int i = 0; i < 100 && fastest_us >= 300000; i++) { /* a busy machine may be slow too, but not every time */
         ask(&p, line, sizeof line);
@@ -251,7 +251,7 @@ static void a_stalled_sync_holds_up_no_other_and_a_kill_ends_it(void **state) {
         assert_true(ms < PATIENCE_MS);
         sleep_ms(1);
     }
-    condition(&p, (struct disk_condition){0}); /* applies only to later syncs */
+    condition(&p, (struct disk_condition){}); /* applies only to later syncs */
     begin(&p);
     read_line(p.hear, line, sizeof line);
     assert_string_equal(line, "second");
@@ -278,7 +278,7 @@ static void a_hanging_sync_ends_with_its_fault(void **state) {
     }
     struct pollfd f = {.fd = p.hear, .events = POLLIN};
     assert_int_equal(poll(&f, 1, 100), 0);
-    condition(&p, (struct disk_condition){0});
+    condition(&p, (struct disk_condition){});
     assert_int_equal(poll(&f, 1, PATIENCE_MS), 1);
     read_line(p.hear, line, sizeof line);
     assert_string_equal(line, "synced");
@@ -293,7 +293,7 @@ static void a_lying_sync_succeeds_without_reaching_the_kernel(void **state) {
     expect(&p, refused);
     condition(&p, (struct disk_condition){.sync_lie_ppm = ALWAYS});
     for (int i = 0; i < 5; i++) expect(&p, "fine");
-    condition(&p, (struct disk_condition){0});
+    condition(&p, (struct disk_condition){});
     expect(&p, refused);
     /* the stalled sync reaches the kernel in the end */
     condition(&p, (struct disk_condition){.sync_stall_ns = NS_PER_MS});
@@ -311,7 +311,7 @@ static uint64_t syncs_that_came_through(struct filesystem *f) {
 
 static void a_power_loss_loses_what_a_lying_sync_acknowledged(void **state) {
     struct place p;
-    struct error e = {{0}};
+    struct error e = {};
     make_place(&p);
     if (no_mounts) {
         remove_place(&p);
@@ -333,7 +333,7 @@ static void a_power_loss_loses_what_a_lying_sync_acknowledged(void **state) {
     }
     assert_int_equal(syncs_that_came_through(f), honest);
     end_program(&p);
-    if (filesystem_power_loss(f, (struct disk_crash){0}, &e)) fail_msg("%s", e.text);
+    if (filesystem_power_loss(f, (struct disk_crash){}, &e)) fail_msg("%s", e.text);
     char kept = 0;
     char *path = xformat("%s/g", back);
     int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -351,9 +351,9 @@ static void a_power_loss_loses_what_a_lying_sync_acknowledged(void **state) {
 static const char *enter_mounts(void) {
     const char *why = filesystem_unavailable();
     if (why) return why;
-    if (geteuid() != 0 || unshare(CLONE_NEWNS) || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL))
+    if (geteuid() != 0 || unshare(CLONE_NEWNS) || mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr))
         return "no mount namespace can be made";
-    return NULL;
+    return nullptr;
 }
 
 int main(int argc, char **argv) {
@@ -371,5 +371,5 @@ int main(int argc, char **argv) {
     };
     unavailable = process_syncs_unavailable();
     no_mounts = enter_mounts();
-    return cmocka_run_group_tests_name("syncs", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("syncs", tests, nullptr, nullptr);
 }

@@ -36,7 +36,7 @@ static void unpack(const char *name) {
 }
 
 static struct buffer file_in_folder(const char *name) {
-    struct buffer b = {0};
+    struct buffer b = {};
     char path[256];
     size_t size;
     snprintf(path, sizeof path, "%s/%s", folder, name);
@@ -73,7 +73,7 @@ static const struct known_store {
 static void assert_run(struct rundb *s, const struct run_info *run, const struct known_run *known) {
     struct history *h = history_new(), *exported = history_new();
     struct check_row *checks;
-    struct error e = {0};
+    struct error e = {};
     size_t checks_count;
     char path[256];
     assert_string_equal(run->scenario, known->scenario);
@@ -98,14 +98,14 @@ static void assert_run(struct rundb *s, const struct run_info *run, const struct
     assert_int_equal(h->count, known->ok + known->fail + known->info);
     assert_int_equal(h->samples_count, known->samples);
     snprintf(path, sizeof path, "%s/store/%s/history.jsonl", folder, run->run);
-    if (history_import_file(path, FORMAT_JSONL, exported, NULL, &e)) fail_msg("%s", e.text);
+    if (history_import_file(path, FORMAT_JSONL, exported, nullptr, &e)) fail_msg("%s", e.text);
     if (!histories_equal(h, exported, &e)) fail_msg("%s: %s", run->run, e.text);
     history_free(h);
     history_free(exported);
 }
 
 static void assert_runs(const struct known_store *known, bool read_only) {
-    struct error e = {0};
+    struct error e = {};
     struct run_info *runs;
     size_t count;
     char path[80];
@@ -142,14 +142,14 @@ static void assert_opens_but_differs(const char *name, uint64_t inputs) {
     struct bytes bytes = bytes_of(file.data, file.size);
     struct replay_report report;
     struct record next;
-    struct error e = {0};
+    struct error e = {};
     uint64_t offset, decoded = 0;
     int found;
     assert_true(recording_begins(bytes, &offset));
     while ((found = recording_next(bytes, &offset, &next, &e)) > 0) decoded += record_is_input(&next);
     assert_int_equal(found, 0);
     assert_int_equal(decoded, inputs);
-    assert_int_equal(recording_replay(bytes, NULL, NULL, &report, &e), 0);
+    assert_int_equal(recording_replay(bytes, nullptr, nullptr, &report, &e), 0);
     assert_true(report.differs && report.differs_input < inputs && *report.differs_what);
     buffer_free(&file);
 }
@@ -217,9 +217,9 @@ static void recordings_of_nodes_replay(void **state) {
     unpack("recordings-7");
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
         struct replay_report report;
-        struct error e = {0};
+        struct error e = {};
         struct buffer file = file_in_folder(known[i].name);
-        if (recording_replay(bytes_of(file.data, file.size), NULL, NULL, &report, &e)) fail_msg("%s", e.text);
+        if (recording_replay(bytes_of(file.data, file.size), nullptr, nullptr, &report, &e)) fail_msg("%s", e.text);
         assert_int_equal(report.inputs, known[i].inputs);
         assert_int_equal(report.cut, known[i].cut);
         if (report.differs) fail_msg("%s differs: %s", known[i].name, report.differs_what);
@@ -265,7 +265,7 @@ static struct kv_value value_of(struct live_node *l, const char *key, struct buf
 }
 
 static void assert_values(struct live_node *l) {
-    struct buffer memory = {0};
+    struct buffer memory = {};
     struct kv_value v = value_of(l, "greeting", &memory);
     assert_true(v.kind == KV_BYTES && bytes_equal(v.bytes, bytes_str("hello")));
     v = value_of(l, "old", &memory);
@@ -284,7 +284,7 @@ static void assert_values(struct live_node *l) {
 
 /* Each of these keys has its number as a value, padded with zeros. */
 static void assert_large_values(struct live_node *l) {
-    struct buffer memory = {0};
+    struct buffer memory = {};
     for (int i = 10; i < 60; i++) {
         char *key = xformat("key%d", i), *value = xformat("%060000d", i);
         struct kv_value v = value_of(l, key, &memory);
@@ -338,5 +338,5 @@ int main(void) {
         TEST(nodes_restart_from_their_data),
         TEST(nodes_restart_from_incremental_snapshots),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -56,8 +56,8 @@ static inline int teardown(void **state) {
 
 static inline char *file_text(const char *path) {
     FILE *file = fopen(path, "r");
-    if (!file) return NULL;
-    struct buffer text = {0};
+    if (!file) return nullptr;
+    struct buffer text = {};
     char block[65536];
     for (size_t n; (n = fread(block, 1, sizeof block, file)) > 0;) buffer_append(&text, block, n);
     fclose(file);
@@ -72,7 +72,7 @@ static inline char *folder_text(const struct fixture *f, const char *name) {
 }
 
 static inline bool has(const char *text, const char *part) {
-    return strstr(text, part) != NULL;
+    return strstr(text, part) != nullptr;
 }
 
 static inline size_t times(const char *text, const char *part) {
@@ -169,7 +169,7 @@ static inline void report(struct fixture *f) {
 /* Returns the JSON in the first script element after `mark`. */
 static inline json_t *page_data(const struct fixture *f, const char *mark) {
     assert_true(has(f->page, mark));
-    json_t *data = json_loads(strchr(strstr(f->page, mark), '{'), JSON_DISABLE_EOF_CHECK, NULL);
+    json_t *data = json_loads(strchr(strstr(f->page, mark), '{'), JSON_DISABLE_EOF_CHECK, nullptr);
     assert_non_null(data);
     return data;
 }
@@ -186,7 +186,7 @@ static inline size_t timeline_count(const struct fixture *f, const char *name) {
 /* The bars of a panel of the timeline, a line for each: "n3 21 25 leader, term 42". The text is temporary. */
 static inline const char *timeline_bars(const struct fixture *f, const char *panel) {
     json_t *data = page_data(f, "id=\"timeline-data\""), *lane, *bar;
-    struct buffer text = {0};
+    struct buffer text = {};
     size_t i, k;
     json_array_foreach(json_object_get(json_object_get(data, "lanes"), panel), i, lane) {
         json_array_foreach(json_object_get(lane, "bars"), k, bar) {

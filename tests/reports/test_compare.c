@@ -404,7 +404,7 @@ static const struct latency *latency_named(const struct measured *m, const char 
         if (strcmp(m->latencies[i].operation, operation) == 0 && strcmp(m->latencies[i].region, region) == 0)
             return &m->latencies[i];
     fail_msg("there is no latency of \"%s\" in \"%s\"", operation, region);
-    return NULL;
+    return nullptr;
 }
 
 static void percentiles_are_nearest_ranks_and_count_from_when_it_was_due(void **state) {
@@ -520,7 +520,7 @@ static void a_spread_is_of_the_sorted_values(void **state) {
     s = spread_of(one, 1);
     expect(s.q1, 5);
     expect(s.max, 5);
-    assert_int_equal(spread_of(NULL, 0).count, 0);
+    assert_int_equal(spread_of(nullptr, 0).count, 0);
 }
 
 struct pair { /* two targets with two runs each */
@@ -560,7 +560,7 @@ static void make_pair(struct pair *p) {
 
 /* Half of `now` is worse. Of all ways to split these 40 values, one in 4,600 puts the ten ones on that side. */
 static void ties_do_not_hide_a_difference(void **state) {
-    double then[20] = {0}, now[20] = {1, 1, 1, 1, 1, 1, 1, 1, 1, 1};
+    double then[20] = {}, now[20] = {1, 1, 1, 1, 1, 1, 1, 1, 1, 1};
     assert_float_equal(rank_distance(now, 20, then, 20), sqrt(13), 1e-6);
     assert_float_equal(rank_distance(then, 20, now, 20), -sqrt(13), 1e-6);
     assert_true(rank_distance(then, 20, then, 20) == 0);
@@ -589,7 +589,7 @@ static uint32_t lines_of(const char *text) {
 
 static json_t *pair_json(const struct pair *p) {
     struct shared_result *results = xcalloc(4, sizeof *results);
-    struct run_batch batch = {0};
+    struct run_batch batch = {};
     struct compare k = {.batch = &batch,
                         .sides = {{.mutant = ""}, {.mutant = ""}},
                         .sides_count = 2,
@@ -643,7 +643,7 @@ static int write_page(const struct pair *p, const char *folder, struct error *wa
 
 static char *page_of(const struct pair *p, const char *folder, struct error *warning) {
     struct error e;
-    struct buffer text = {0};
+    struct buffer text = {};
     if (write_page(p, folder, warning, &e)) fail_msg("%s", e.text);
     assert_int_equal(file_read(text_printf("%s/compare.html", folder), SIZE_MAX, &text), 0);
     return (char *)text.data;
@@ -697,7 +697,7 @@ static struct measured simulate(const char *target) {
                             .invariants = true};
     struct runner *r = runner_new();
     struct run_result result;
-    struct error e = {{0}};
+    struct error e = {};
     struct measured m;
     if (runner_run(r, &o, &result, &e)) fail_msg("%s", e.text);
     assert_int_equal(result.verdict, VERDICT_VALID);
@@ -771,5 +771,5 @@ int main(void) {
         cmocka_unit_test(the_page_is_self_contained_and_lists_runs_that_are_not_valid),
         cmocka_unit_test(the_simulator_counts_what_operations_cost),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -111,7 +111,7 @@ static void clients_that_never_get_past_the_start_still_have_figures(void **stat
 
 static void an_error_in_a_module_is_not_taken_for_its_text(void **state) {
     assert_false(render_has_failed);
-    assert_string_equal(render_text("latency.no_such_function", NULL), "");
+    assert_string_equal(render_text("latency.no_such_function", nullptr), "");
     assert_true(render_has_failed);
 }
 
@@ -125,5 +125,5 @@ int main(void) {
         cmocka_unit_test(clients_that_never_get_past_the_start_still_have_figures),
         cmocka_unit_test(an_error_in_a_module_is_not_taken_for_its_text),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -24,11 +24,11 @@ static const char *tag_end(const char *at) {
         if (quote ? *at == quote : (*at == '"' || *at == '\''))
             quote = quote ? 0 : *at;
         else if (!quote && *at == '<')
-            return NULL;
+            return nullptr;
         else if (!quote && *at == '>')
             return at;
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Every tag is closed in order, no stray < or >, every & begins an entity. Good for HTML without optional end tags, and
@@ -107,7 +107,7 @@ static void the_page_of_a_failing_run_says_what_happened(void **state) {
                                        "200"};
     for (size_t i = 0; i < sizeof said / sizeof *said; i++)
         if (!has(f->page, said[i])) fail_msg("the page does not say: %s", said[i]);
-    struct buffer text = {0};
+    struct buffer text = {};
     for (uint32_t i = 0; i < 6; i++) {
         text.size = 0;
         op_print_briefly(f->h, f->ops[i], &text);
@@ -158,7 +158,7 @@ static void an_unknown_run_never_looks_valid(void **state) {
     assert_true(has(f->page, "<header class=\"unknown\">"));
     assert_true(has(f->page, "What is undecided"));
     assert_false(has(f->page, "<header class=\"valid\">"));
-    f->run.verdict = NULL; /* a run that was cut off */
+    f->run.verdict = nullptr; /* a run that was cut off */
     report(f);
     assert_true(has(f->page, "<header class=\"unknown\">"));
 }
@@ -352,7 +352,7 @@ static void an_outage_is_shown_with_its_time_and_the_latest_fault(void **state) 
 
 static void check_page(struct fixture *f, const char *model) {
     struct check_result r;
-    checker_check(checker_find(model), f->h, NULL, &r);
+    checker_check(checker_find(model), f->h, nullptr, &r);
     assert_int_equal(r.verdict, VERDICT_INVALID);
     snprintf(f->path, sizeof f->path, "%s/check.html", f->folder);
     assert_int_equal(report_counterexample(f->path, "history", f->h, &r, &f->error), 0);
@@ -492,10 +492,10 @@ static void a_missing_gnuplot_costs_the_plots_only(void **state) {
     struct fixture *f = *state;
     ordinary_run(f, 1000);
     char *stale = xformat("%s/throughput.svg", f->folder);
-    struct buffer old = {0};
+    struct buffer old = {};
     buffer_printf(&old, "<svg><g id=\"gnuplot_canvas\">OLD PLOT</g></svg>");
-    assert_int_equal(file_replace(stale, &old, NULL), 0);
-    char *folder = fake_gnuplot(f, NULL);
+    assert_int_equal(file_replace(stale, &old, nullptr), 0);
+    char *folder = fake_gnuplot(f, nullptr);
     report(f);
     assert_true(has(f->warning.text, "gnuplot is not installed"));
     assert_int_equal(access(stale, F_OK), -1);
@@ -557,14 +557,14 @@ static void a_folder_that_cannot_be_written_is_an_error_that_names_it(void **sta
     free(absent);
     char small[8];
     f->in.folder = f->folder;
-    assert_int_equal(report_html(&f->in, small, sizeof small, NULL, &f->error), -1);
+    assert_int_equal(report_html(&f->in, small, sizeof small, nullptr, &f->error), -1);
     assert_true(has(f->error.text, "too long"));
 }
 
 static void a_page_that_cannot_be_put_in_place_leaves_nothing_behind(void **state) {
     struct fixture *f = *state;
     ordinary_run(f, 100);
-    char *folder = fake_gnuplot(f, NULL), *taken = xformat("%s/report.html", f->folder);
+    char *folder = fake_gnuplot(f, nullptr), *taken = xformat("%s/report.html", f->folder);
     assert_int_equal(mkdir(taken, 0755), 0);
     assert_int_equal(report_html(&f->in, f->path, sizeof f->path, &f->warning, &f->error), -1);
     assert_true(has(f->error.text, taken));
@@ -581,11 +581,11 @@ static void junit_counts_failures_and_errors_and_is_well_formed(void **state) {
     json_t *hostile = test_case_json(HOSTILE, HOSTILE "\xef\xbf\xbf", 0, CASE_FAILED, HOSTILE "]]>");
     json_array_append_new(json_object_get(split, "reports"), json_string("split-1/report.html"));
     json_array_append_new(json_object_get(hostile, "reports"), json_string_nocheck(HOSTILE));
-    json_t *cases = json_pack("[ooooo]", test_case_json("calm.lua", "calm", 0.25, CASE_PASSED, NULL), split,
+    json_t *cases = json_pack("[ooooo]", test_case_json("calm.lua", "calm", 0.25, CASE_PASSED, nullptr), split,
                               test_case_json("slow.lua", "slow", 2, CASE_ERROR, "budget spent"), hostile,
-                              test_case_json("", "", 0, CASE_ERROR, NULL));
+                              test_case_json("", "", 0, CASE_ERROR, nullptr));
     char *path = xformat("%s/junit.xml", f->folder);
-    assert_int_equal(report_junit(path, cases, NULL, &f->error), 0);
+    assert_int_equal(report_junit(path, cases, nullptr, &f->error), 0);
     f->page = file_text(path);
     assert_balanced(f->page, false);
     assert_clean_utf8(f->page);
@@ -603,7 +603,7 @@ static void junit_counts_failures_and_errors_and_is_well_formed(void **state) {
         free(command);
     }
     char *nowhere = xformat("%s/absent/junit.xml", f->folder);
-    assert_int_equal(report_junit(nowhere, cases, NULL, &f->error), -1);
+    assert_int_equal(report_junit(nowhere, cases, nullptr, &f->error), -1);
     assert_true(has(f->error.text, nowhere));
     json_decref(cases);
     free(nowhere);
@@ -611,7 +611,7 @@ static void junit_counts_failures_and_errors_and_is_well_formed(void **state) {
 }
 
 static char *terminal(const struct history *h) {
-    struct buffer out = {0};
+    struct buffer out = {};
     report_terminal_plot(h, 0, &out);
     buffer_append(&out, "", 1);
     char *text = (char *)out.data;
@@ -641,7 +641,8 @@ static void the_terminal_plot_is_small_and_marks_the_faults(void **state) {
     free(text);
     for (uint32_t i = 0; i < 60; i++) {
         char *name = xformat("%u" HOSTILE, i);
-        history_fault_end(f->h, history_fault_start(f->h, i * NS_PER_S, name, NULL, NULL), (i + 1) * NS_PER_S, 0, 0);
+        history_fault_end(f->h, history_fault_start(f->h, i * NS_PER_S, name, nullptr, nullptr), (i + 1) * NS_PER_S, 0,
+                          0);
         free(name);
     }
     free(terminal(f->h));
@@ -656,7 +657,7 @@ static void bins_count_every_completed_operation_once(void **state) {
     ordinary_run(f, 3000);
     history_invoke(f->h, 60 * NS_PER_S, 60 * NS_PER_S, 99, 0, OP_READ, NO_STRING, VALUE_OF_NIL);
     struct series s;
-    uint64_t end_ns = history_end_ns(f->h), counts[4] = {0}, binned[4] = {0};
+    uint64_t end_ns = history_end_ns(f->h), counts[4] = {}, binned[4] = {};
     series_make(&s, f->h, (struct span){0, end_ns}, nice_step(end_ns, 240));
     assert_true(s.bins_count <= 240);
     for (uint32_t i = 0; i < f->h->count; i++) counts[f->h->status[i]]++;
@@ -733,5 +734,5 @@ int main(void) {
         cmocka_unit_test(thinning_keeps_the_extremes_of_every_bin),
         cmocka_unit_test(steps_are_one_two_or_five_times_a_power_of_ten),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -62,11 +62,11 @@ static void late(struct fixture *f, uint64_t time_ns, unsigned late_ms, unsigned
 static void report(struct fixture *f) {
     struct report_input in = {.run = &f->run, .history = f->h, .nodes = 3, .folder = f->folder};
     char path[512];
-    struct error warning, e = {{0}};
+    struct error warning, e = {};
     if (report_html(&in, path, sizeof path, &warning, &e)) fail_msg("%s", e.text);
     FILE *file = fopen(path, "r");
     assert_non_null(file);
-    struct buffer text = {0};
+    struct buffer text = {};
     char block[65536];
     for (size_t n; (n = fread(block, 1, sizeof block, file)) > 0;) buffer_append(&text, block, n);
     fclose(file);
@@ -75,7 +75,7 @@ static void report(struct fixture *f) {
 }
 
 static bool has(const struct fixture *f, const char *part) {
-    return strstr(f->page, part) != NULL;
+    return strstr(f->page, part) != nullptr;
 }
 
 static void late_windows_are_counted_once_and_drawn_as_bands(void **state) {
@@ -145,7 +145,7 @@ static void links_are_listed_with_the_columns_that_say_something(void **state) {
 
 static void damaged_and_hostile_samples_stay_text(void **state) {
     struct fixture *f = *state;
-    sample(f, SAMPLE_LATE, 3 * NS_PER_S, NULL);
+    sample(f, SAMPLE_LATE, 3 * NS_PER_S, nullptr);
     sample(f, SAMPLE_LATE, 4 * NS_PER_S, "{\"late_ns\":-5,\"dropped\":\"many\"}");
     sample(f, SAMPLE_LATE, UINT64_MAX - 1, "[1]");
     sample(f, SAMPLE_LINK, NS_PER_S, "not json");
@@ -175,5 +175,5 @@ int main(void) {
         with_fixture(damaged_and_hostile_samples_stay_text),
         with_fixture(many_late_windows_give_few_bands_and_rows),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -46,7 +46,7 @@ static void an_outage_claims_only_what_was_measured(void **state) {
     struct check_result *c = broken_invariant(f);
     c->name = "available";
     result_period(c, 2 * NS_PER_S, 10 * NS_PER_S);
-    assert_false(outage_of(c, NULL)); /* a scenario's own check, or a result of an early release */
+    assert_false(outage_of(c, nullptr)); /* a scenario's own check, or a result of an early release */
 
     c->measured = (struct measurement){"seconds", 5, 5, 3};
     report(f);
@@ -59,7 +59,7 @@ static void an_outage_claims_only_what_was_measured(void **state) {
     assert_true(has(f->page, "did not recover for at least 12.0 s") && has(f->page, "together with other waits"));
 
     c->awaited = AWAITED_EQUAL_STATES;
-    assert_false(outage_of(c, NULL));
+    assert_false(outage_of(c, nullptr));
 }
 
 int main(void) {
@@ -69,5 +69,5 @@ int main(void) {
         with_fixture(the_headline_tells_not_exercised_from_undecided),
         with_fixture(an_outage_claims_only_what_was_measured),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -64,5 +64,5 @@ int main(void) {
         cmocka_unit_test(unsent_operations_count_with_their_wait_at_the_end),
         cmocka_unit_test(a_target_that_keeps_up_gets_no_estimate),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

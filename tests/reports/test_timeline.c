@@ -7,7 +7,7 @@ static void the_timeline_has_a_bar_for_each_fault_with_its_links(void **state) {
     struct fixture *f = *state;
     ordinary_run(f, 1000);
     memcpy(f->h->faults[0].links, (uint32_t[]){0x1c, 0x1c, 0x03, 0x03, 0x03}, 5 * sizeof(uint32_t));
-    struct fault_record *slow = &f->h->faults[history_fault_start(f->h, 21 * NS_PER_S, "slow", NULL, NULL)];
+    struct fault_record *slow = &f->h->faults[history_fault_start(f->h, 21 * NS_PER_S, "slow", nullptr, nullptr)];
     slow->links[0] = slow->links[1] = 0x24;
     strcpy(slow->parameters, "delay 0.3 s");
     strcpy(f->h->faults[0].parameters, "cut");
@@ -43,15 +43,15 @@ static void faults_are_named_as_a_person_would(void **state) {
         {"two cuts", "", "cut", 0, {2, 1, 8, 4}, "n1 cut off from n2, n3 cut off from n4"},
         {"packet loss", "", "loss 20%", 0, {6, 1, 1}, "packet loss between n1 and n2 n3"},
         {"delay", "all links", "delay 1 s", 0, {0x1e, 0x1d, 0x1b, 0x17, 0x0f}, "delay: all links"},
-        {"kill", "n2", "", 2, {0}, "n2 killed"},
-        {"kill #3", NULL, "", 6, {0}, "n2 n3 killed"},
-        {"power loss", "n1 n2 n3 n4 n5", "keep 30%", 0x1f, {0}, "all nodes lost power"},
-        {"disk stall", "n1", "stall 0.2 s", 1, {0}, "disk stall on n1"},
-        {"partition", "n1 | n2 n3", "", 0, {0}, "partition: n1 | n2 n3"}, /* as an earlier release stored it */
+        {"kill", "n2", "", 2, {}, "n2 killed"},
+        {"kill #3", nullptr, "", 6, {}, "n2 n3 killed"},
+        {"power loss", "n1 n2 n3 n4 n5", "keep 30%", 0x1f, {}, "all nodes lost power"},
+        {"disk stall", "n1", "stall 0.2 s", 1, {}, "disk stall on n1"},
+        {"partition", "n1 | n2 n3", "", 0, {}, "partition: n1 | n2 n3"}, /* as an earlier release stored it */
     };
     struct fixture *f = *state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        uint32_t number = history_fault_start(f->h, 0, cases[i].name, cases[i].detail, NULL);
+        uint32_t number = history_fault_start(f->h, 0, cases[i].name, cases[i].detail, nullptr);
         struct fault_record *fault = &f->h->faults[number];
         fault->nodes = cases[i].nodes;
         memcpy(fault->links, cases[i].links, sizeof cases[i].links);
@@ -82,5 +82,5 @@ int main(void) {
         with_fixture(faults_are_named_as_a_person_would),
         with_fixture(long_values_and_logs_of_100000_operations_fit_into_10_mb),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -159,7 +159,7 @@ static void visit(const void *state, const struct visitor *v) {
 }
 static const char *check(const void *state) {
     const struct toy *t = state;
-    return t->applied <= t->last ? NULL : "applied <= last";
+    return t->applied <= t->last ? nullptr : "applied <= last";
 }
 static size_t describe(struct bytes message, char *out, size_t capacity) {
     struct text t = {.out = out, .capacity = capacity};

@@ -41,7 +41,7 @@ static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *int
     const struct bug_hunt *h = ctx;
     struct seed_outcome *outcome = &h->progress->seeds[index];
     struct run_options o = h->options;
-    struct observations seen = {0};
+    struct observations seen = {};
     struct run_result result;
     observations_attach(&seen, &o);
     uint64_t before_ns = total_cpu_ns();
@@ -75,7 +75,7 @@ static void count_seeds(struct bug_hunt *h) {
         const struct seed_outcome *outcome = &h->progress->seeds[h->counted];
         h->seeds += outcome->reported;
         h->cpu_seconds += ns_to_seconds(outcome->cpu_ns);
-        json_t *row = outcome->bug ? bug_row(h, outcome->bug, true) : NULL;
+        json_t *row = outcome->bug ? bug_row(h, outcome->bug, true) : nullptr;
         if (row) json_object_set_new(row, "finds", json_integer(json_integer_at(row, "finds") + 1));
     }
 }
@@ -122,7 +122,7 @@ static int hunt_system(const struct cli *c, const struct known_system *system, s
     struct seed_range range = c->given[OPTION_SEEDS] ? c->seeds : (struct seed_range){1, SEEDS_DEFAULT};
     if (range.last - range.first >= SEEDS_MAX) return error_set(e, "this benchmark runs at most %u seeds", SEEDS_MAX);
     o.seed = range.first;
-    if (scenario_check(&o, NULL, e) || prepare_process(&o, e)) return -1;
+    if (scenario_check(&o, nullptr, e) || prepare_process(&o, e)) return -1;
     struct bug_hunt h = {system, cli_batch(c), o, shared_calloc(sizeof *h.progress), json_object(), json_object()};
     h.batch.seeds = range;
     fprintf(h.batch.out, "  %-8s %-10s %9s %6s %12s\n", "bug", "foreseen", "", "seeds", "CPU seconds");
@@ -143,7 +143,7 @@ static int hunt_system(const struct cli *c, const struct known_system *system, s
 
 static bool has_version(const struct target *t, const char *version) {
     json_t *program = target_program(t);
-    bool has = version ? strcmp(json_text_at(program, "version"), version) == 0 : program != NULL;
+    bool has = version ? strcmp(json_text_at(program, "version"), version) == 0 : program != nullptr;
     json_decref(program);
     return has;
 }

@@ -256,5 +256,5 @@ const struct known_bug *known_bug_of(const struct known_system *system, const st
     for (const struct known_bug *bug = system->bugs; bug->name; bug++)
         for (size_t i = 0; i < BUG_CAUSES_MAX && bug->causes[i]; i++)
             if (has_cause(run->check, bug->causes[i]) && bug->evidence(run)) return bug;
-    return NULL;
+    return nullptr;
 }

@@ -14,7 +14,7 @@ static int resolve_address(char *address, struct sockaddr_in *out, struct error 
         return error_set(e, "\"%s\": the port must be a number from 1 to 65535", address);
     *colon = 0;
     struct addrinfo hints = {.ai_family = AF_INET, .ai_socktype = SOCK_STREAM}, *found;
-    int rc = getaddrinfo(address, NULL, &hints, &found);
+    int rc = getaddrinfo(address, nullptr, &hints, &found);
     if (rc)
         return error_set(e, "cannot resolve the host \"%s\": %s; use an IPv4 address or a name that has one", address,
                          gai_strerror(rc));

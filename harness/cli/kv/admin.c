@@ -17,7 +17,7 @@ struct node_status {
 };
 
 static void ask_status(struct kv_cluster *k, uint32_t node, struct node_status *out) {
-    out->answered = kv_ask(k, node, WIRE_ASK, bytes_of(NULL, 0), WIRE_STATUS, STATUS_TIMEOUT_NS, &k->reply) == 0 &&
+    out->answered = kv_ask(k, node, WIRE_ASK, bytes_of(nullptr, 0), WIRE_STATUS, STATUS_TIMEOUT_NS, &k->reply) == 0 &&
                     wire_status_decode(bytes_of(k->reply.data, k->reply.size), &out->status);
     snprintf(out->why, sizeof out->why, "%s", *k->why ? k->why : "cannot decode the node's answer");
 }
@@ -77,7 +77,7 @@ static uint32_t number_on_route(const struct kv_cluster *k, uint32_t route, cons
 }
 
 int kv_show_status(const struct kv_options *c, struct kv_cluster *k) {
-    struct node_status seen[KV_ROUTES_MAX] = {0};
+    struct node_status seen[KV_ROUTES_MAX] = {};
     uint32_t routes[KV_ROUTES_MAX];
     uint64_t commit = 0;
     bool all = true;
@@ -103,7 +103,7 @@ int kv_show_status(const struct kv_options *c, struct kv_cluster *k) {
 
 /* Returns the route to the leader with the highest term, or -1. Sets *leaderless if the protocol has no leaders. */
 static int find_leader(struct kv_cluster *k, struct node_status *out, bool *leaderless) {
-    struct node_status seen[KV_ROUTES_MAX] = {0};
+    struct node_status seen[KV_ROUTES_MAX] = {};
     int leader = -1;
     ask_all(k, seen);
     for (const struct node_status *s = seen; s < seen + KV_ROUTES_MAX; s++) {
@@ -125,7 +125,7 @@ static int refuse_transfer(const struct kv_options *c, const char *why) {
 int kv_transfer(const struct kv_options *c, struct kv_cluster *k) {
     uint8_t to;
     if (kv_parse_node(c->arguments[1], &to)) return EXIT_USAGE;
-    struct node_status s = {0};
+    struct node_status s = {};
     int leader = -1;
     while (monotonic_ns() < k->deadline_ns) {
         bool leaderless = false;
@@ -205,7 +205,7 @@ static int report_failure(const struct kv_options *c, const struct errand *e) {
 static int parse_errand(const struct kv_options *c, struct errand *e) {
     static const char *const verbs[] = {
         [ERRAND_LIST] = "list", [ERRAND_ADD] = "add", [ERRAND_REMOVE] = "remove", [ERRAND_PROMOTE] = "promote"};
-    const char *argument = c->arguments_count > 2 ? c->arguments[2] : NULL;
+    const char *argument = c->arguments_count > 2 ? c->arguments[2] : nullptr;
     struct sockaddr_in addresses[NODES_MAX];
     struct error why;
     while (e->kind < ERRAND_PROMOTE && strcmp(c->arguments[1], verbs[e->kind]) != 0) e->kind++;

@@ -91,7 +91,7 @@ int kv_cluster_parse(struct kv_cluster *k, const char *text, struct error *e) {
 void kv_cluster_close(struct kv_cluster *k) {
     for (uint32_t i = 0; i < KV_ROUTES_MAX; i++)
         if (k->nodes[i].channel) channel_close(k->nodes[i].channel);
-    uv_close((uv_handle_t *)&k->timer, NULL);
+    uv_close((uv_handle_t *)&k->timer, nullptr);
     channel_hub_close_loop(&k->hub);
     buffer_free(&k->reply);
 }
@@ -143,8 +143,8 @@ static void on_frame(void *ctx, struct channel *channel, enum wire_type type, st
 
 static void on_close(void *ctx, struct channel *channel, const char *why, bool sent_all) {
     struct kv_node *n = ctx;
-    n->channel = NULL;
-    if (!n->cluster->asked) count_reply(n, bytes_of(NULL, 0));
+    n->channel = nullptr;
+    if (!n->cluster->asked) count_reply(n, bytes_of(nullptr, 0));
     if (n != n->cluster->asked) return;
     n->cluster->sent = sent_all;
     snprintf(n->cluster->why, sizeof n->cluster->why, "%s: %s", n->name, why);
@@ -164,7 +164,7 @@ static struct channel *ensure_connected(struct kv_node *n, struct error *e) {
 
 static void disconnect(struct kv_node *n) {
     if (n->channel) channel_close(n->channel);
-    n->channel = NULL;
+    n->channel = nullptr;
     n->is_silent = false;
 }
 
@@ -227,7 +227,7 @@ static sigset_t awaited_signals(void) {
 
 void kv_block_signals(void) {
     sigset_t set = awaited_signals();
-    sigprocmask(SIG_BLOCK, &set, NULL);
+    sigprocmask(SIG_BLOCK, &set, nullptr);
 }
 
 /* Signals less than a second apart count as one, as in harness/run/command.c. */
@@ -291,7 +291,7 @@ static int send_request_once(struct kv_cluster *k, struct bytes frame, struct bu
 /* The same for a cluster whose nodes may lie. */
 static int send_request_to_all(struct kv_cluster *k, struct bytes command, struct buffer *memory,
                                struct kv_result *result) {
-    k->asked = NULL;
+    k->asked = nullptr;
     struct reply_tally empty = kv_routes_tally(&k->routes);
     if (k->token == k->first_token || k->tally.needed != empty.needed) k->tally = empty;
     reply_tally_begin_try(&k->tally, empty.awaited);
@@ -307,8 +307,8 @@ static int send_request_to_all(struct kv_cluster *k, struct bytes command, struc
     struct bytes parts[] = {bytes_of(&k->token, sizeof k->token), command};
     EACH_PLACE(route, k->tally.awaited) {
         struct kv_node *n = node_on_route(k, route);
-        if (!ensure_connected(n, NULL) || !channel_send(n->channel, WIRE_REQUEST, parts, 2))
-            count_reply(n, bytes_of(NULL, 0));
+        if (!ensure_connected(n, nullptr) || !channel_send(n->channel, WIRE_REQUEST, parts, 2))
+            count_reply(n, bytes_of(nullptr, 0));
     }
     while (k->tally.awaited && !k->timed_out) uv_run(&k->loop, UV_RUN_ONCE);
 
@@ -324,7 +324,7 @@ static int send_request_to_all(struct kv_cluster *k, struct bytes command, struc
 }
 
 int kv_call(struct kv_cluster *k, const struct kv_command *c, struct buffer *memory, struct kv_result *result) {
-    struct buffer frame = {0};
+    struct buffer frame = {};
     struct kv_command sent = *c;
     bool reads = kv_command_reads_only(c);
     if (reads && !c->session) sent.sequence = k->seen_index;

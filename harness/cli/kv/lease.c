@@ -130,7 +130,7 @@ static int list_leases(const struct kv_options *c, struct kv_cluster *k) {
     struct kv_command command = lease_command(KV_LEASES, "", 0);
     struct kv_result result;
     struct kv_row row;
-    struct buffer lines = {0};
+    struct buffer lines = {};
     size_t count = 0;
     json_t *leases = json_array();
     int status = kv_perform(c, k, &command, &result);
@@ -149,7 +149,7 @@ static int list_leases(const struct kv_options *c, struct kv_cluster *k) {
 }
 
 int kv_lease(const struct kv_options *c, struct kv_cluster *k) {
-    const char *verb = c->arguments[1], *argument = c->arguments_count > 2 ? c->arguments[2] : NULL;
+    const char *verb = c->arguments[1], *argument = c->arguments_count > 2 ? c->arguments[2] : nullptr;
     if (strcmp(verb, "list") == 0 && !argument) return list_leases(c, k);
     if (strcmp(verb, "grant") == 0 && argument) return grant_lease(c, k, argument);
     if (strcmp(verb, "revoke") == 0 && argument) return revoke_lease(c, k, argument);
@@ -239,7 +239,7 @@ static int wait_for_turn(const struct kv_options *c, struct kv_cluster *k, struc
 
 /* Starts the command. Without a terminal, it gets its own process group, so that a signal also reaches its children. */
 static pid_t start_command(const struct kv_options *c, const struct lock *l) {
-    char *argv[ARGUMENTS_MAX + 1] = {0}, token[24];
+    char *argv[ARGUMENTS_MAX + 1] = {}, token[24];
     sigset_t none;
     for (size_t i = 2; i < c->arguments_count; i++) argv[i - 2] = (char *)c->arguments[i];
     pid_t child = fork();
@@ -250,7 +250,7 @@ static pid_t start_command(const struct kv_options *c, const struct lock *l) {
     setenv("HARROW_LOCK_KEY", l->key, 1);
     setenv("HARROW_LOCK_TOKEN", token, 1);
     sigemptyset(&none);
-    sigprocmask(SIG_SETMASK, &none, NULL);
+    sigprocmask(SIG_SETMASK, &none, nullptr);
     resources_restore();
     execvp(argv[0], argv);
     fprintf(stderr, "harrow kv: cannot run %s: %s\n", argv[0], strerror(errno));
@@ -300,7 +300,7 @@ static int run_command_with_lock(const struct kv_options *c, struct kv_cluster *
 }
 
 int kv_lock(const struct kv_options *c, struct kv_cluster *k) {
-    struct lock l = {0};
+    struct lock l = {};
     bool existed;
     size_t size = strlen(c->arguments[1]), size_max = KV_KEY_BYTES_MAX - KV_LEASE_ID_SIZE;
     if (size == 0 || size > size_max)

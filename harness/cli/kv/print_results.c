@@ -29,7 +29,7 @@ void kv_json_set_bytes(json_t *root, const char *name, struct bytes text) {
         json_object_set_new(root, name, string);
         return;
     }
-    struct buffer hex = {0};
+    struct buffer hex = {};
     char hex_name[32];
     snprintf(hex_name, sizeof hex_name, "%s_hex", name);
     for (size_t i = 0; i < text.size; i++) buffer_printf(&hex, "%02x", text.data[i]);

@@ -19,7 +19,7 @@ static struct kv_op prefix_op(uint8_t f, struct bytes prefix, int64_t number) {
 }
 
 static struct bytes copy_to_arena(struct kv_listing *l, struct bytes b) {
-    return b.size ? bytes_of(arena_copy(&l->memory, b.data, b.size), b.size) : (struct bytes){0};
+    return b.size ? bytes_of(arena_copy(&l->memory, b.data, b.size), b.size) : (struct bytes){};
 }
 
 static void add_rows(struct kv_listing *l, struct bytes rows) {
@@ -90,7 +90,7 @@ int kv_list(const struct kv_options *c, struct kv_cluster *k, struct bytes prefi
             struct kv_listing *l) {
     struct kv_command command = {.ops_count = 2};
     struct kv_result r;
-    *l = (struct kv_listing){0};
+    *l = (struct kv_listing){};
     command.ops[LEASES_INDEX].f = KV_LEASES;
     command.ops[1] = prefix_op(KV_RANGE, prefix, (int64_t)limit);
     int status = kv_perform(c, k, &command, &r);

@@ -26,10 +26,10 @@ static const char *const signs[] = {[KV_EQUAL] = "=", [KV_UNEQUAL] = "!=", [KV_L
 /* Decodes the escape after a backslash, and advances *at. Returns -1 for an invalid escape. */
 static int decode_escape(const char **at) {
     static const char letters[] = "nrt\"\\", decoded[] = "\n\r\t\"\\";
-    const char *letter = **at ? strchr(letters, **at) : NULL;
+    const char *letter = **at ? strchr(letters, **at) : nullptr;
     if (!letter && !(**at == 'x' && isxdigit((*at)[1]) && isxdigit((*at)[2]))) return -1;
     *at += letter ? 1 : 3;
-    return letter ? decoded[letter - letters] : (int)strtol((char[]){(*at)[-2], (*at)[-1], 0}, NULL, 16);
+    return letter ? decoded[letter - letters] : (int)strtol((char[]){(*at)[-2], (*at)[-1], 0}, nullptr, 16);
 }
 
 /* Reads a quoted word, or a word that ends at a blank or at a character of `ends`. Decodes the word in place, because
@@ -89,7 +89,7 @@ static int set_expected_value(struct kv_op *op, enum kv_compared what, enum kv_c
 }
 
 static int add_comparison(struct kv_command *to, char *line, struct error *e) {
-    struct word words[4] = {0};
+    struct word words[4] = {};
     size_t what = 0, how = 0;
     if (split_comparison(line, words, e)) return -1;
     while (what < COMPARE_TARGETS && !bytes_equal(words[0].text, bytes_str(compared[what].name))) what++;
@@ -185,9 +185,9 @@ static void print_outcome(const struct kv_options *c, const struct kv_command *c
 }
 
 int kv_txn(const struct kv_options *c, struct kv_cluster *k) {
-    struct kv_command command = {0};
+    struct kv_command command = {};
     struct kv_result result;
-    struct buffer input = {0};
+    struct buffer input = {};
     struct error e;
     uint8_t else_index = 0;
     int status = read_input(&input, &e) || parse_transaction(&command, (char *)input.data, &else_index, &e)

@@ -14,18 +14,18 @@
 #define COMMANDS_LINE "-- COMMANDS\n"
 
 static const struct project_language languages[] = {
-    {"python", "python/harrow_client/", "harrow_client/", "client.py", NULL},
+    {"python", "python/harrow_client/", "harrow_client/", "client.py", nullptr},
     {"go", "go/", "harrow/", "client/main.go", "go build -o bin/ ./..."},
     {"java", "java/src/main/java/harrow/", "harrow/", "Client.java",
      "javac -cp 'lib/*' -d classes *.java harrow/*.java"},
-    {"typescript", "typescript/", "harrow/", "client.ts", NULL},
+    {"typescript", "typescript/", "harrow/", "client.ts", nullptr},
 };
 
 const struct project_language *project_language(const char *name, struct error *e) {
     for (size_t i = 0; i < sizeof languages / sizeof *languages; i++)
         if (strcmp(languages[i].name, name) == 0) return &languages[i];
     error_set(e, "there is no library for \"%s\"; --client takes python, go, java or typescript", name);
-    return NULL;
+    return nullptr;
 }
 
 /* Copies the embedded files whose names begin with `from`. */

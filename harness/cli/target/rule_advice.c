@@ -33,7 +33,7 @@ static void append_next_fields(struct buffer *out, uint32_t named, uint32_t give
 }
 
 char *rule_advice(uint32_t named, uint32_t given) {
-    struct buffer out = {0};
+    struct buffer out = {};
     uint32_t active = rules_active(named, given), unnamed = rules_active(log_rules_named("raft") & ~named, given);
     buffer_printf(&out, active  ? "harrow checks "
                         : named ? "the nodes report too little for any rule"

@@ -29,7 +29,7 @@ static void print_list(FILE *out, const char *before, const char *const *words, 
 
 /* A target file names an image relative to its own folder. */
 static void print_image(FILE *out, const struct container_image *image, const char *path) {
-    char *absolute = strchr(path, '/') && image_is_path(".", image->name) ? realpath(image->name, NULL) : NULL;
+    char *absolute = strchr(path, '/') && image_is_path(".", image->name) ? realpath(image->name, nullptr) : nullptr;
     fputs("  -- Each node runs in the files of this container image; see docs/reference/applications.md.\n  image = ",
           out);
     print_lua_string(out, absolute ? absolute : image->name);
@@ -56,7 +56,7 @@ static bool begins_with(const char *line, const char *text) {
 static bool print_for_image(FILE *out, const char *line, const struct container_image *image, const char *path) {
     const char *port = json_object_iter_key(json_object_iter(json_object_get(image->config, "ExposedPorts")));
     if (begins_with(line, "local PORT") && port)
-        fprintf(out, "local PORT = %lu -- EDIT: the first port that the image exposes\n", strtoul(port, NULL, 10));
+        fprintf(out, "local PORT = %lu -- EDIT: the first port that the image exposes\n", strtoul(port, nullptr, 10));
     else if (begins_with(line, "install ="))
         print_image(out, image, path);
     else if (begins_with(line, "argv ="))
@@ -73,7 +73,7 @@ void template_print_line(FILE *out, const char *line, const char *end, const cha
 }
 
 int template_write(const char *path, const char *name, const char *image_name, struct error *e) {
-    const struct container_image *image = image_name ? image_get(image_name, e) : NULL;
+    const struct container_image *image = image_name ? image_get(image_name, e) : nullptr;
     if (image_name && !image) return -1;
     FILE *out = fopen(path, "wx");
     if (!out && errno == EEXIST) return error_set(e, "%s exists already; remove it or choose another name", path);

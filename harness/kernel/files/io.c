@@ -36,7 +36,7 @@ static int socket_option(int fd, int option) { /* 0 if it is no socket */
 }
 
 struct deadline socket_deadline(const struct thread *t, int copy, int option) {
-    struct timeval timeout = {0};
+    struct timeval timeout = {};
     getsockopt(copy, SOL_SOCKET, option, &timeout, &(socklen_t){sizeof timeout});
     if ((!timeout.tv_sec && !timeout.tv_usec) || timeout.tv_sec > INT32_MAX) return (struct deadline){BASE_NEVER};
     return deadline_after(t, (uint64_t)timeout.tv_sec * NS_PER_S + (uint64_t)timeout.tv_usec * NS_PER_US);

@@ -13,7 +13,7 @@
 #include "harness/kernel/files/files.h"
 
 #define PTMX_DEVICE makedev(5, 2)
-#define NO_CANDIDATE ((struct proc_candidate){0})
+#define NO_CANDIDATE ((struct proc_candidate){})
 
 struct open_call {
     uint64_t folder, path;

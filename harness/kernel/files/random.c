@@ -32,7 +32,7 @@ void handle_getrandom(struct thread *t) {
     uint32_t flags = (uint32_t)t->args[2], exclusive = GRND_RANDOM | GRND_INSECURE;
     bool is_valid = !(flags & ~(exclusive | GRND_NONBLOCK)) && (flags & exclusive) != exclusive;
     syscall_return(t, is_valid ? 0 : -EINVAL);
-    if (is_valid) fill_buffer(t, t->args[0], t->args[1], NULL);
+    if (is_valid) fill_buffer(t, t->args[0], t->args[1], nullptr);
 }
 
 bool is_random_device(const struct statx *status) {
@@ -42,5 +42,5 @@ bool is_random_device(const struct statx *status) {
 
 /* Without a buffer to fill, the call stays unanswered, and Linux returns 0 or an error. */
 void random_device_read(struct thread *t, int copy) {
-    if ((fcntl(copy, F_GETFL) & O_ACCMODE) != O_WRONLY) io_each_buffer(t, fill_buffer, NULL);
+    if ((fcntl(copy, F_GETFL) & O_ACCMODE) != O_WRONLY) io_each_buffer(t, fill_buffer, nullptr);
 }

@@ -52,7 +52,7 @@ static const struct place {
     {"cwd", TMPFS_MAGIC, true, true},
     {"root/tmp", TMPFS_MAGIC, true},
     [SHARED_MEMORY_PLACE] = {"root/dev/shm", TMPFS_MAGIC, true, true},
-    {NULL, TMPFS_MAGIC, true, true},
+    {nullptr, TMPFS_MAGIC, true, true},
     {"root/run", TMPFS_MAGIC},
     {"root/dev", TMPFS_MAGIC},
     {"root/dev/pts", DEVPTS_SUPER_MAGIC},
@@ -107,7 +107,7 @@ struct inodes *inodes_new(struct error *e) {
                   "cannot watch files: %s; each worker needs one instance of inotify, so use fewer --jobs, or raise "
                   "the sysctl fs.inotify.max_user_instances",
                   strerror(errno));
-        return NULL;
+        return nullptr;
     }
     struct inodes *s = xcalloc(1, sizeof *s);
     s->watcher = watcher;
@@ -146,7 +146,7 @@ static dev_t device_of(const struct statx *st) {
 }
 
 struct statx file_status(int fd) {
-    struct statx st = {0};
+    struct statx st = {};
     statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_BASIC_STATS, &st);
     return st;
 }
@@ -170,7 +170,7 @@ static struct file_systems *seen_by(const struct thread *t) {
 static const struct place *place_of(const struct file_systems *seen, const struct statx *real) {
     for (size_t i = 0; i < PLACES; i++)
         if (seen->devices[i] == device_of(real)) return &places[i];
-    return NULL;
+    return nullptr;
 }
 
 /* With `is_fresh`, the device has just been mounted, and may have the real number of one that is gone. */
@@ -253,7 +253,7 @@ void inode_on_log_write(const struct thread *t, const struct statx *real) {
 
 void inodes_update(struct kernel *k, uint8_t host) {
     struct inodes *s = k->inodes;
-    struct statx_timestamp now = {0};
+    struct statx_timestamp now = {};
     alignas(struct inotify_event) char events[4096];
     for (ssize_t size; (size = read(s->watcher, events, sizeof events)) > 0;) {
         for (const char *at = events; at < events + size;) {
@@ -284,7 +284,7 @@ static void watch_path(const struct thread *t, const char *path, bool may_be_new
 }
 
 static void watch_tree(const struct thread *t, char *top, dev_t device) {
-    FTS *walk = fts_open((char *[]){top, NULL}, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR | FTS_XDEV, NULL);
+    FTS *walk = fts_open((char *[]){top, nullptr}, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR | FTS_XDEV, nullptr);
     for (FTSENT *entry; walk && (entry = fts_read(walk));)
         if ((entry->fts_info == FTS_D || entry->fts_info == FTS_F) && entry->fts_statp->st_dev == device)
             watch_path(t, entry->fts_path, false);
@@ -463,7 +463,7 @@ void handle_statfs(struct thread *t) {
         st.f_files = DISK_FILES;
         st.f_ffree = DISK_FILES / 2;
     }
-    st.f_fsid = (fsid_t){0};
+    st.f_fsid = (fsid_t){};
     memory_write(t, t->args[1], &st, sizeof st);
 }
 

@@ -18,7 +18,7 @@
 
 static struct filesystem *disk_of(const struct thread *t) {
     const struct kernel_events *events = t->k->events;
-    return events->disk_of ? events->disk_of(events->ctx, t->program->host) : NULL;
+    return events->disk_of ? events->disk_of(events->ctx, t->program->host) : nullptr;
 }
 
 /* Makes the thread wait for t->sync.covered. The call then returns `result`, unless the sync fails. */
@@ -34,7 +34,7 @@ static void wait_for_disk(struct thread *t, int64_t result) {
     kernel_hash_add(k, hash_mix(k->now_ns, t->program->host));
     t->sync.running = true;
     t->sync.result = result;
-    t->deadline = hangs ? (struct deadline){0} : (struct deadline){BASE_SIMULATED, k->now_ns + duration_ns};
+    t->deadline = hangs ? (struct deadline){} : (struct deadline){BASE_SIMULATED, k->now_ns + duration_ns};
     t->key = hangs;
     thread_wait(t, WAIT_DISK);
 }
@@ -45,7 +45,7 @@ void kernel_end_hanging_syncs(struct kernel *k, uint8_t host) {
 
 void sync_finish(struct thread *t) {
     if (t->sync.covered.duration_ns >= DISK_HANG_NS && filesystem_sync_hangs(disk_of(t), &t->sync.covered)) {
-        t->deadline = (struct deadline){0}; /* the fault that has changed is not that of its file */
+        t->deadline = (struct deadline){}; /* the fault that has changed is not that of its file */
         t->key = true;
         thread_wait(t, WAIT_DISK);
         return;
@@ -68,12 +68,12 @@ static int64_t execute_sync(struct thread *t, enum syscall_number call, const ui
     t->sync.covered = (struct disk_sync){.from = from, .to = to};
     if (disk) filesystem_capture_sync(disk, &t->sync.covered);
     int64_t result = syscall_execute_as(t, call, args);
-    if (disk) filesystem_capture_sync(disk, NULL);
+    if (disk) filesystem_capture_sync(disk, nullptr);
     return result;
 }
 
 static void sync_disk(struct thread *t, bool covers) {
-    t->sync.covered = covers && disk_of(t) ? filesystem_begin_sync(disk_of(t)) : (struct disk_sync){0};
+    t->sync.covered = covers && disk_of(t) ? filesystem_begin_sync(disk_of(t)) : (struct disk_sync){};
     wait_for_disk(t, 0);
 }
 
@@ -97,7 +97,7 @@ void handle_syncfs(struct thread *t) {
 
 /* Counts the shared mappings of files in the memory [start, end), and sets the range of the last one in its file. */
 static size_t find_mappings(const struct thread *t, uint64_t start, uint64_t end, uint64_t *from, uint64_t *to) {
-    char path[32], *line = NULL, sharing;
+    char path[32], *line = nullptr, sharing;
     size_t count = 0, capacity = 0;
     snprintf(path, sizeof path, "/proc/%d/maps", (int)t->tid);
     FILE *maps = fopen(path, "re");

@@ -93,7 +93,7 @@ static int match(const struct socket *s, uint8_t host, struct address a) {
 
 /* Listeners that share a port with SO_REUSEPORT each get a part of the clients. */
 static struct socket *find_listener(const struct net *net, uint8_t host, struct address at, uint16_t client_port) {
-    struct socket *best = NULL;
+    struct socket *best = nullptr;
     uint64_t best_rank = 0;
     for (size_t i = 0; i < net->bound_count; i++) {
         struct socket *s = net->bound[i];
@@ -125,7 +125,7 @@ static void end_first_wait(struct socket *listener) {
     struct socket *first = listener->last_waiting->next_waiting;
     close(first->waiting_fd);
     listener->last_waiting->next_waiting = first->next_waiting;
-    if (first == listener->last_waiting) listener->last_waiting = NULL;
+    if (first == listener->last_waiting) listener->last_waiting = nullptr;
 }
 
 void listener_drop_waiting(struct socket *s) {
@@ -255,7 +255,7 @@ static void start_connecting(struct socket *s, int program_fd) {
         network_read_sockets(s->k); /* the program may just have closed the listener */
         if (join_to_itself(s)) return;
     }
-    connection_open(s, NULL);
+    connection_open(s, nullptr);
     if (s->state == SOCKET_CONNECTING) socket_hide_room(s, program_fd);
 }
 
@@ -265,7 +265,7 @@ static int report_attempt(struct socket *s, int copy) {
     if (s->state == SOCKET_CONNECTED) return 0;
     int error = socket_take_error(s, copy);
     s->state = SOCKET_IDLE;
-    if (!s->is_bound) s->local = s->family == AF_INET ? address_of_ipv4(INADDR_ANY, 0) : (struct address){0};
+    if (!s->is_bound) s->local = s->family == AF_INET ? address_of_ipv4(INADDR_ANY, 0) : (struct address){};
     return error ? error : ECONNABORTED;
 }
 
@@ -400,7 +400,7 @@ int kernel_unix_address(struct kernel *k, uint32_t connection, struct sockaddr_u
 void connection_accept_caller(struct socket *s) {
     struct sockaddr_un name;
     if (getsockname(s->our_fd, (struct sockaddr *)&name, &(socklen_t){sizeof name}) == 0) unlink(name.sun_path);
-    replace_our_end(s, accept4(s->our_fd, NULL, NULL, SOCK_CLOEXEC), false);
+    replace_our_end(s, accept4(s->our_fd, nullptr, nullptr, SOCK_CLOEXEC), false);
 }
 
 static bool direction_matches(const struct filter *f, struct address from, struct address to) {
@@ -412,7 +412,7 @@ static bool direction_matches(const struct filter *f, struct address from, struc
 }
 
 uint32_t kernel_reset_connections(struct kernel *k, uint8_t a, uint8_t b, const struct filter *only) {
-    uint32_t counts[2] = {0};
+    uint32_t counts[2] = {};
     for (size_t id = 0; id < k->net->sockets_count; id++) {
         struct socket *s = k->net->sockets[id];
         uint8_t near = link_end(k, s->host, IPPROTO_TCP, s->local.port);

@@ -47,7 +47,7 @@ bool name_server_on_syn(struct kernel *k, const struct packet *p) {
 void name_server_answer_stream(struct socket *s) {
     const struct asking_host asking = {s->k, s->host, IPPROTO_TCP};
     struct dns_server server = server_of(&asking);
-    struct buffer answers = {0};
+    struct buffer answers = {};
     size_t used = dns_serve_stream(&server, s->remote.port, tcp_received(&s->tcp), &answers);
     if (used) {
         tcp_take(&s->tcp, used);

@@ -28,7 +28,7 @@ struct net *net_new(const struct kernel_options *o, struct error *e) {
     int epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     if (epoll_fd < 0) {
         error_set(e, "cannot open an epoll descriptor: %s", strerror(errno));
-        return NULL;
+        return nullptr;
     }
     struct net *net = xcalloc(1, sizeof *net);
     net->epoll_fd = epoll_fd;
@@ -97,7 +97,7 @@ static bool has_moved_away(const struct kernel *k, const struct packet *p) {
 static void on_arrival(struct kernel *k, enum net_source source, size_t place) {
     struct net *net = k->net;
     void *packet = net->travelling[place];
-    net->travelling[place] = NULL;
+    net->travelling[place] = nullptr;
     ARRAY_ROOM(net->free_places, net->free_count, net->free_capacity);
     net->free_places[net->free_count++] = place;
     if (source != NET_SEGMENT)
@@ -150,7 +150,7 @@ bool network_read_sockets(struct kernel *k) {
     for (size_t i = 0; i < count; i++) {
         uint64_t payload = net->ready[i].data.u64, id = payload >> SOURCE_BITS;
         if ((payload & SOURCE_MASK) == NET_TAP)
-            udp_read_tap(k, (uint8_t)id, NULL);
+            udp_read_tap(k, (uint8_t)id, nullptr);
         else
             stream_on_ready(net->sockets[id], net->ready[i].events);
     }
@@ -185,7 +185,7 @@ static struct address address_from_raw(const struct raw_address *a) {
 }
 
 struct raw_address address_to_raw(struct address a, int family) {
-    struct raw_address raw = {.storage = {0}, .size = family == AF_INET ? sizeof raw.v4 : sizeof raw.v6};
+    struct raw_address raw = {.storage = {}, .size = family == AF_INET ? sizeof raw.v4 : sizeof raw.v6};
     if (family == AF_INET)
         raw.v4 = (struct sockaddr_in){AF_INET, htons(a.port), {a.ip.s6_addr32[3]}};
     else
@@ -194,7 +194,7 @@ struct raw_address address_to_raw(struct address a, int family) {
 }
 
 struct address address_of_socket(int fd) {
-    struct raw_address raw = {.storage = {0}, .size = sizeof raw.storage};
+    struct raw_address raw = {.storage = {}, .size = sizeof raw.storage};
     getsockname(fd, &raw.any, &raw.size);
     return address_from_raw(&raw);
 }
@@ -204,7 +204,7 @@ bool address_is_wildcard(struct address a) {
 }
 
 int address_read(const struct thread *t, struct raw_address *out) {
-    *out = (struct raw_address){.storage = {0}, .size = (socklen_t)t->args[2]};
+    *out = (struct raw_address){.storage = {}, .size = (socklen_t)t->args[2]};
     if (out->size > sizeof out->storage) return EINVAL;
     return memory_read(t, t->args[1], &out->storage, out->size) ? 0 : EFAULT;
 }
@@ -223,7 +223,7 @@ int address_write(const struct thread *t, struct address a, int family) {
 bool is_port_forbidden(struct thread *t, const struct raw_address *a) {
     uint16_t port = ntohs(a->v4.sin_port);
     if (confinement_view(program_confinement(t->program))) return false; /* as in Docker */
-    return port && port < IPPORT_RESERVED && syscall_execute_as(t, CALL_geteuid, (uint64_t[6]){0}) != 0;
+    return port && port < IPPORT_RESERVED && syscall_execute_as(t, CALL_geteuid, (uint64_t[6]){}) != 0;
 }
 
 uint16_t ephemeral_port(struct kernel *k, uint8_t host) {
@@ -271,7 +271,7 @@ static struct raw_address follow_published_port(const struct socket *s, const st
         IN6_IS_ADDR_V4MAPPED(&a.ip) && (address_is_wildcard(a) || a.ip.s6_addr32[3] == htonl(INADDR_LOOPBACK));
     const struct host_names *names = s->k->options.names;
     const struct published_port *p =
-        is_local && is_caller_host(s->k, s->host) ? host_names_published(names, a.port) : NULL;
+        is_local && is_caller_host(s->k, s->host) ? host_names_published(names, a.port) : nullptr;
     if (!p) return *given;
     uint32_t address = host_names_address(names, slot_of_pod(names->slots, p->node), 0);
     return address_to_raw(address_of_ipv4(address, p->inner), s->family);
@@ -281,8 +281,8 @@ static struct raw_address follow_published_port(const struct socket *s, const st
 void address_choose_node(struct socket *s) {
     const struct host_names *names = s->k->options.names;
     const struct service_route *route =
-        IN6_IS_ADDR_V4MAPPED(&s->remote.ip) ? route_at(names, s->remote.ip.s6_addr32[3]) : NULL;
-    s->dialed = route ? s->remote : (struct address){0};
+        IN6_IS_ADDR_V4MAPPED(&s->remote.ip) ? route_at(names, s->remote.ip.s6_addr32[3]) : nullptr;
+    s->dialed = route ? s->remote : (struct address){};
     if (!route) return;
     struct route_choice to = route_choose(names, route, IPPROTO_TCP, s->remote.port, nat_random(s->k->net->nat));
     s->remote_host = to.node == NODE_NONE ? s->host : to.node;
@@ -312,7 +312,7 @@ int address_route(struct socket *s, const struct raw_address *given) {
 
 void port_set_owner(struct kernel *k, uint8_t host, int protocol, uint16_t port, uint8_t owner) {
     if (host == real_host(k, KERNEL_OBSERVER))
-        *map64_put(&k->net->port_owners, (uint64_t)protocol << 16 | port, NULL) = owner;
+        *map64_put(&k->net->port_owners, (uint64_t)protocol << 16 | port, nullptr) = owner;
 }
 
 uint8_t link_end(const struct kernel *k, uint8_t host, int protocol, uint16_t port) {
@@ -332,7 +332,7 @@ struct passage {
 
 static void trace_passage(struct kernel *k, enum packet_event event, struct passage p) {
     struct node_label from = host_name(k, p.from), to = host_name(k, p.to);
-    struct buffer line = {0};
+    struct buffer line = {};
     if (event == PACKET_ARRIVES)
         buffer_printf(&line, "%s:%u gets from %s:%u after %.6f s", to.text, p.to_port, from.text, p.from_port,
                       (double)(k->now_ns - p.sent_ns) / 1e9);
@@ -343,7 +343,7 @@ static void trace_passage(struct kernel *k, enum packet_event event, struct pass
         k->events->describe_link(k->events->ctx, link_end(k, p.from, p.protocol, p.from_port),
                                  link_end(k, p.to, p.protocol, p.to_port), &line);
     buffer_printf(&line, ": %s", p.what);
-    struct buffer masked = {0};
+    struct buffer masked = {};
     p.data = secrets_hidden(p.data, &masked); /* before the hash, which would give a weak password away */
     if (p.data.size) buffer_printf(&line, "%zu bytes %08x ", p.data.size, (uint32_t)hash_bytes(p.data, 0));
     for (size_t i = 0; i < p.data.size && i < PAYLOAD_SHOWN_BYTES; i++)
@@ -375,7 +375,7 @@ void observe_packet(struct kernel *k, const struct packet *p, enum packet_event 
 void observe_datagram(struct kernel *k, uint8_t from, uint8_t to, struct bytes packet, uint64_t sent_ns,
                       enum packet_event event) {
     struct iphdr ip;
-    struct udphdr udp = {0};
+    struct udphdr udp = {};
     if (k->options.capture) capture_ipv4(k->options.capture, event == PACKET_ARRIVES ? to : from, k->now_ns, packet);
     if (!k->line) return;
     memcpy(&ip, packet.data, sizeof ip);

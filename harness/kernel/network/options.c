@@ -76,7 +76,7 @@ static enum support support_of(int level, int name) {
                          : level == IPPROTO_TCP  ? bytes_of(tcp_level, sizeof tcp_level)
                          : level == IPPROTO_IP   ? bytes_of(ip_level, sizeof ip_level)
                          : level == IPPROTO_IPV6 ? bytes_of(ipv6_level, sizeof ipv6_level)
-                                                 : bytes_of(NULL, 0);
+                                                 : bytes_of(nullptr, 0);
     return (size_t)name < table.size ? table.data[name] : REFUSED;
 }
 
@@ -98,7 +98,7 @@ void options_apply(const struct socket *s, int program_fd) {
 static struct socket_option *find_option(const struct socket *s, int level, int name) {
     for (size_t i = 0; i < s->options_count; i++)
         if (s->options[i].level == level && s->options[i].name == name) return &s->options[i];
-    return NULL;
+    return nullptr;
 }
 
 int sockopt_value(const struct socket *s, int level, int name, int otherwise) {
@@ -166,7 +166,7 @@ static int try_option(const struct socket *s, const struct socket_option *o) {
     if (map64_get(valid, key)) return 0;
     int shadow = shadow_open(s), error = apply(shadow, o);
     close(shadow);
-    if (!error) map64_put(valid, key, NULL);
+    if (!error) map64_put(valid, key, nullptr);
     return error;
 }
 
@@ -249,7 +249,7 @@ static void correct_answer(struct socket *s, int copy, int level, int name, uint
 
 void socket_get_option(struct thread *t, struct socket *s, int copy) {
     int level = (int)t->args[1], name = (int)t->args[2], room;
-    uint8_t answer[ANSWER_BYTES_MAX] = {0};
+    uint8_t answer[ANSWER_BYTES_MAX] = {};
     if (support_of(level, name) == REFUSED) {
         refuse_option(t, level, name);
         return;

@@ -17,13 +17,13 @@ static uint64_t connection_key(struct address local, struct address remote, uint
 
 struct socket *connection_find(const struct kernel *k, uint8_t host, struct address local, struct address remote) {
     const uint64_t *id = map64_get(&k->net->connections, connection_key(local, remote, host));
-    struct socket *s = id ? k->net->sockets[*id] : NULL;
+    struct socket *s = id ? k->net->sockets[*id] : nullptr;
     bool is_same = s && connection_key(s->local, s->remote, host) == connection_key(local, remote, host);
-    return is_same && s->tcp.state != TCP_CLOSE ? s : NULL;
+    return is_same && s->tcp.state != TCP_CLOSE ? s : nullptr;
 }
 
 void connection_open(struct socket *s, const struct tcp_segment *syn) {
-    *map64_put(&s->k->net->connections, connection_key(s->local, s->remote, s->host), NULL) = s->id;
+    *map64_put(&s->k->net->connections, connection_key(s->local, s->remote, s->host), nullptr) = s->id;
     s->state = SOCKET_CONNECTING;
     s->fin_sent = s->fin_delivered = false;
     tcp_free(&s->tcp);
@@ -35,7 +35,7 @@ static struct packet *packet_copy(const struct packet *p) {
     struct bytes data = p->segment.data;
     struct packet *copy = xmalloc(sizeof *p + data.size);
     *copy = *p;
-    copy->segment.data = bytes_of(data.size ? memcpy(copy->data, data.data, data.size) : NULL, data.size);
+    copy->segment.data = bytes_of(data.size ? memcpy(copy->data, data.data, data.size) : nullptr, data.size);
     return copy;
 }
 
@@ -173,7 +173,7 @@ static void deliver(struct kernel *k, const struct packet *p) {
     kernel_hash_add(k, (uint64_t)p->source.port << 24 | (uint64_t)p->destination.port << 8 | segment->flags);
     if (s && opens && s->tcp.state == TCP_TIME_WAIT) {
         tcp_abort(&s->tcp, 0);
-        s = NULL;
+        s = nullptr;
     }
     if (s && listener_lets_pass(s, segment)) {
         tcp_input(&s->tcp, k->now_ns, segment);

@@ -25,8 +25,8 @@ static uint64_t inode_of(int fd) {
 }
 
 static struct socket *socket_find(const struct kernel *k, uint64_t inode) {
-    const uint64_t *id = inode ? map64_get(&k->net->ids, inode) : NULL;
-    return id ? k->net->sockets[*id] : NULL;
+    const uint64_t *id = inode ? map64_get(&k->net->ids, inode) : nullptr;
+    return id ? k->net->sockets[*id] : nullptr;
 }
 
 struct socket *socket_of(const struct kernel *k, int copy) {
@@ -68,7 +68,7 @@ void sockets_list(const struct net *net, uint8_t host, int family, struct buffer
         if (s->host != host || s->family != family || !is_listed(s)) continue;
         buffer_printf(text, "%4zu: ", row++);
         write_address(text, s->local, family);
-        write_address(text, s->state == SOCKET_LISTENING ? (struct address){0} : socket_peer(s), family);
+        write_address(text, s->state == SOCKET_LISTENING ? (struct address){} : socket_peer(s), family);
         buffer_printf(text, "%02X 00000000:%08X 00:00000000 00000000 %5u        0 %llu 1 %016d 100 0 0 10 0\n",
                       socket_tcp_state(s), s->unaccepted, getuid(),
                       s->is_unaccepted || s->our_fd < 0 ? 0 : (unsigned long long)s->number, 0);
@@ -91,7 +91,7 @@ struct socket *socket_add(struct kernel *k, uint8_t host, int family) {
 void socket_attach(struct socket *s, int program_fd, int our_fd) {
     s->inode = inode_of(program_fd);
     s->number = file_number(s->k, s->host, program_fd);
-    *map64_put(&s->k->net->ids, s->inode, NULL) = s->id;
+    *map64_put(&s->k->net->ids, s->inode, nullptr) = s->id;
     options_apply(s, program_fd);
     s->our_fd = our_fd;
     if (our_fd >= 0) net_watch(s->k, EPOLL_CTL_ADD, our_fd, 0, NET_SOCKET, s->id);
@@ -176,7 +176,7 @@ static int find_epoll(const struct thread *t, int fd, struct epoll_event *event)
         char *at = strstr(text, start);
         if (!at) continue;
         event->events = (uint32_t)strtoul(at + strlen(start), &at, 16);
-        event->data.u64 = strtoull(at + strlen(" data:"), NULL, 16);
+        event->data.u64 = strtoull(at + strlen(" data:"), nullptr, 16);
         found = atoi(entry->d_name);
     }
     if (d) closedir(d);

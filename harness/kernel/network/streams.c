@@ -39,7 +39,7 @@ static int search_program(struct socket *s, const struct program *p) {
 static struct program *holder_of(const struct socket *s) {
     for (size_t i = 0; i < s->k->tracer->programs_count; i++)
         if (s->k->tracer->programs[i]->pid == s->holder) return s->k->tracer->programs[i];
-    return NULL;
+    return nullptr;
 }
 
 /* Returns a duplicate of the program's end, or -1. We cannot keep one, or the program could never close the socket. */
@@ -126,7 +126,7 @@ static bool take_back(struct socket *s, size_t below) {
     int copy = s->fin_delivered ? -1 : borrow(s);
     if (copy < 0) return false;
     size_t unread = unread_bytes(copy);
-    uint8_t *data = unread && unread < below ? xmalloc(unread) : NULL;
+    uint8_t *data = unread && unread < below ? xmalloc(unread) : nullptr;
     ssize_t count = data ? recv(copy, data, unread, MSG_DONTWAIT) : 0;
     if (count > 0) tcp_give_back(&s->tcp, bytes_of(data, (size_t)count));
     free(data);
@@ -202,7 +202,7 @@ static void exchange(struct socket *s) {
  * program reads without us, and must first be stopped from that if it should see an error that we cannot show so. */
 static void report_error(struct socket *s, int error) {
     int copy = borrow(s);
-    struct program *holder = copy < 0 ? NULL : holder_of(s);
+    struct program *holder = copy < 0 ? nullptr : holder_of(s);
     s->error = error;
     if (s->state == SOCKET_CONNECTED) { /* what came before the error can still be read */
         setsockopt(s->our_fd, SOL_SOCKET, SO_SNDBUF, &(int){LARGE_BUFFER_BYTES}, sizeof(int));

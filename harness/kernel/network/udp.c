@@ -85,7 +85,7 @@ static bool prepare_host(struct thread *t) {
 static void await_loopback(const struct udp_host *h) {
     struct raw_address to = address_to_raw(address_of_ipv4(htonl(INADDR_LOOPBACK), 0), AF_INET);
     for (int i = 0; i < 2 && sendto(h->echo, "", 1, 0, &to.any, to.size) > 0; i++)
-        while (recv(h->echo, &(char){0}, 1, 0) < 0 && errno == EINTR) continue;
+        while (recv(h->echo, &(char){}, 1, 0) < 0 && errno == EINTR) continue;
 }
 
 /* Among sockets that share a port, Linux would choose by a secret hash. This filter always chooses the first. */
@@ -102,7 +102,7 @@ static int bind_socket(struct thread *t, int copy, struct raw_address a) {
 }
 
 static void bind_if_unbound(struct thread *t, int copy) {
-    struct raw_address a = {.storage = {0}, .size = sizeof a.storage};
+    struct raw_address a = {.storage = {}, .size = sizeof a.storage};
     if (getsockname(copy, &a.any, &a.size) == 0 && !a.v4.sin_port) bind_socket(t, copy, a);
 }
 
@@ -181,7 +181,7 @@ static bool is_carried(struct datagram *d) {
 /* A later fragment has no ports, and keeps the observer's link if the fragment before it in *d had that. */
 static void choose_link(const struct kernel *k, struct datagram *d) {
     const struct iphdr *ip = header_of(d);
-    struct udphdr udp = {0};
+    struct udphdr udp = {};
     if (!is_first_fragment(ip) && (d->sender == KERNEL_OBSERVER || d->receiver == KERNEL_OBSERVER)) return;
     if (is_first_fragment(ip) && ip->protocol == IPPROTO_UDP) memcpy(&udp, d->data + ip->ihl * 4u, sizeof udp);
     d->sender = link_end(k, d->from, IPPROTO_UDP, ntohs(udp.source));

@@ -37,8 +37,8 @@ static uint64_t later_of(uint64_t a_ns, uint64_t b_ns) {
 int clocks_prepare(struct kernel *k, struct error *e) {
     size_t size = (size_t)KERNEL_HOSTS_MAX * PAGE_BYTES;
     int fd = memfd_create("clock", MFD_CLOEXEC);
-    void *pages =
-        fd < 0 || ftruncate(fd, (off_t)size) ? MAP_FAILED : mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    void *pages = fd < 0 || ftruncate(fd, (off_t)size) ? MAP_FAILED
+                                                       : mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     if (pages == MAP_FAILED) {
         error_set(e, "cannot create the memory for the clocks: %s", strerror(errno));
         if (fd >= 0) close(fd);
@@ -226,7 +226,7 @@ void handle_clock_read(struct thread *t) {
         written = second && time_write(t, second, ns, 1);
     else if (t->call == CALL_gettimeofday)
         written = time_write(t, first, ns, NS_PER_US) &&
-                  (!second || memory_write(t, second, &(struct timezone){0}, sizeof(struct timezone)));
+                  (!second || memory_write(t, second, &(struct timezone){}, sizeof(struct timezone)));
     else
         written = !first || memory_write(t, first, &seconds, sizeof seconds);
     syscall_return(t, !written ? -EFAULT : t->call == CALL_time ? (int64_t)seconds : 0);
@@ -237,7 +237,7 @@ void handle_clock_read(struct thread *t) {
 bool thread_emulate_rdtsc(struct thread *t) {
     struct host_state *h = host_of(t);
     struct registers r;
-    uint8_t code[3] = {0};
+    uint8_t code[3] = {};
     if (!registers_get(t, &r)) return false;
     if (!memory_read(t, r.rip, code, sizeof code)) memory_read(t, r.rip, code, 2);
     bool rdtscp = memcmp(code, "\x0f\x01\xf9", 3) == 0, rdtsc = memcmp(code, "\x0f\x31", 2) == 0;
@@ -343,7 +343,7 @@ void kernel_set_program_offsets(struct kernel *k, uint8_t host, const int64_t of
 
 /* On a machine of its own, root may set the clock. */
 static bool may_set_clock(struct thread *t) {
-    return syscall_execute_as(t, CALL_geteuid, (uint64_t[6]){0}) == 0;
+    return syscall_execute_as(t, CALL_geteuid, (uint64_t[6]){}) == 0;
 }
 
 /* Returns 0 or a negative errno value, as the functions below do. */

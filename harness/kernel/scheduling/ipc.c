@@ -48,7 +48,7 @@ static bool waits_on_futex(const struct thread *t, const struct thread *by, uint
 /* Returns the thread that has waited longest on a futex, or NULL. */
 static struct thread *first_waiter(const struct thread *by, uint64_t address) {
     const struct kernel *k = by->k;
-    struct thread *first = NULL;
+    struct thread *first = nullptr;
     for (size_t i = 0; i < k->tracer->threads_count; i++) {
         struct thread *t = k->tracer->threads[i];
         if ((!first || t->schedule->wait_order < first->schedule->wait_order) && waits_on_futex(t, by, address))

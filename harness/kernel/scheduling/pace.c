@@ -36,13 +36,13 @@ bool pace_is_polling(const struct thread *t) {
 static void end_skipping(struct thread *t) {
     t->schedule->pace.idle_from_ns = t->k->now_ns;
     t->schedule->pace.seen_events = host_of(t)->events;
-    if (!t->schedule->pace.can_block) t->schedule->pace.skipped = (struct delay){0};
+    if (!t->schedule->pace.can_block) t->schedule->pace.skipped = (struct delay){};
 }
 
 static void report_skipped(struct thread *t) {
     if (t->schedule->pace.skipped.sum_ns < REPORTED_NS_MIN) return;
     report_delay(t, t->schedule->pace.skipped, "it polled without waiting");
-    t->schedule->pace.skipped = (struct delay){0};
+    t->schedule->pace.skipped = (struct delay){};
 }
 
 /* The thread has made progress. Had an event caused that, end_skipping would have discarded the skipped time. So the
@@ -64,7 +64,7 @@ void pace_note_skip(struct thread *t, uint64_t skip_ns) {
 void pace_note_wait(struct thread *t) {
     report_skipped(t);
     end_skipping(t);
-    t->schedule->pace.skipped = (struct delay){0};
+    t->schedule->pace.skipped = (struct delay){};
     t->schedule->pace.waits_from_ns = t->k->now_ns;
 }
 

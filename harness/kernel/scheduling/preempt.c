@@ -85,7 +85,7 @@ struct site {
 
 struct image { /* what is known of the processes of one host that have executed the same file */
     struct image *next;
-    char name[sizeof((struct program *)NULL)->name];
+    char name[sizeof((struct program *)nullptr)->name];
     struct site sites[SITES_MAX];
     uint32_t sites_count;
     struct site *armed;
@@ -170,7 +170,7 @@ static uint64_t guess_site(const struct thread *t, struct image *image) {
 }
 
 static void disarm(const struct thread *t, struct image *image) {
-    image->armed = NULL;
+    image->armed = nullptr;
     image->change_turn = image->turns + 1 + draw(t, REST_TURNS_MAX);
 }
 
@@ -206,7 +206,7 @@ static void take_turn(struct thread *t, struct image *image) {
 
 void atomics_on_turn(struct thread *t) {
     const struct preempt_condition *c = &host_of(t)->preemption.condition;
-    struct image *image = c->hold_max_ns && !c->calls_only ? image_of(t) : NULL;
+    struct image *image = c->hold_max_ns && !c->calls_only ? image_of(t) : nullptr;
     t->preemption.steps = 0;
     t->preemption.holds_after_step = false;
     if (image && ++image->turns > IDLE_TURNS) take_turn(t, image);
@@ -284,6 +284,6 @@ bool kernel_has_debug_registers(void) {
     while (waitpid(child, &status, 0) == child && WIFSTOPPED(status) && WSTOPSIG(status) != SIGTRAP);
     if (!WIFSTOPPED(status)) return false;
     kill(child, SIGKILL);
-    waitpid(child, NULL, 0);
+    waitpid(child, nullptr, 0);
     return true;
 }

@@ -38,7 +38,7 @@ static struct thread *some_thread(const struct program *p, const struct thread *
     for (size_t i = 0; i < p->k->tracer->threads_count; i++)
         if (p->k->tracer->threads[i]->program == p && p->k->tracer->threads[i] != except)
             return p->k->tracer->threads[i];
-    return NULL;
+    return nullptr;
 }
 
 static void send_kill(struct kernel *k, uint8_t host, uint32_t numbers) {
@@ -54,7 +54,7 @@ static bool ends_with(const struct program *other, const struct program *p) {
 static struct program *some_dependent(const struct program *p) {
     for (size_t i = 0; p->is_init && i < p->k->tracer->programs_count; i++)
         if (p->k->tracer->programs[i] != p && ends_with(p->k->tracer->programs[i], p)) return p->k->tracer->programs[i];
-    return NULL;
+    return nullptr;
 }
 
 /* Linux reports the exit of a main thread only after that of all other threads, and that of an init only after the rest
@@ -68,7 +68,7 @@ static void collect_program(struct program *p) {
     }
 
     program_count_cpu(p);
-    for (struct thread *t; (t = some_thread(p, NULL));) {
+    for (struct thread *t; (t = some_thread(p, nullptr));) {
         pid_t tid = t->tid;
         thread_remove(t);
         if (tid != p->pid) collect(tid);
@@ -101,7 +101,7 @@ void programs_collect_killed(struct kernel *k, uint8_t host) {
         bool is_running = false;
         for (size_t j = 0; j < tracer->threads_count; j++)
             is_running |= tracer->threads[j]->state == THREAD_RUNNING && ends_with(tracer->threads[j]->program, p);
-        if (is_running || !was_killed(some_thread(p, NULL))) continue;
+        if (is_running || !was_killed(some_thread(p, nullptr))) continue;
         collect_program(p);
         i = 0;
     }

@@ -40,7 +40,7 @@ static struct thread *find_subject(struct thread *t) {
         if (other->program && in_same_pid_namespace(other->program, t->program) && thread_inner_tid(other) == id)
             return other;
     }
-    return NULL;
+    return nullptr;
 }
 
 static int64_t get_affinity(struct thread *t) {
@@ -167,7 +167,7 @@ static struct zombie child_times(struct program *parent, pid_t inner_pid, bool r
     }
     const struct program *p = program_with_pid(parent, inner_pid);
     return p ? (struct zombie){inner_pid, p->schedule->processor_ns, p->schedule->children_processor_ns}
-             : (struct zombie){0};
+             : (struct zombie){};
 }
 
 void processor_on_child_wait(struct thread *t) {

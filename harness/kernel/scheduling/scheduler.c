@@ -234,7 +234,7 @@ struct thread *threads_take_next(struct kernel *k) {
     for (;;) {
         if (s->queue_first == s->queue_count)
             for (uint8_t host = 0; host < k->options.hosts; host++) check_host(k, host);
-        if (s->queue_first == s->queue_count || k->halted) return NULL;
+        if (s->queue_first == s->queue_count || k->halted) return nullptr;
         preempt_shuffle(k);
         struct thread *t = s->queue[s->queue_first++];
         assert(t->state == THREAD_READY);

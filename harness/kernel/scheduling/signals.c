@@ -158,7 +158,7 @@ bool init_takes_signal(struct thread *t, const siginfo_t *info) {
 /* Returns the one program that the call sends its signal to, or NULL if that is not known. */
 static struct program *find_receiver(const struct thread *t) {
     pid_t pid = (pid_t)t->args[0];
-    if (t->call == CALL_tkill || t->call == CALL_pidfd_send_signal || pid <= 0) return NULL;
+    if (t->call == CALL_tkill || t->call == CALL_pidfd_send_signal || pid <= 0) return nullptr;
     return program_with_pid(t->program, pid);
 }
 

@@ -54,7 +54,7 @@ static bool read_operand(const struct thread *t, uint64_t at, uint64_t words[OPE
 }
 
 static uint64_t hash_inputs(struct arithmetic a, const uint64_t *operand) {
-    uint64_t inputs[3] = {0};
+    uint64_t inputs[3] = {};
     memcpy(&inputs[0], &a.registers[0], a.size);
     memcpy(&inputs[1], &a.registers[1], a.size);
     memcpy(&inputs[2], (const char *)operand + a.offset, a.size);
@@ -152,11 +152,11 @@ bool spin_may_end(const struct thread *t) {
 /* The hold has a deadline too, because the thread may have a lock, or read memory in a way that we do not decode. */
 static void hold(struct thread *t, const struct step *steps, size_t count) {
     struct spin *s = &t->schedule->spin;
-    struct map64 seen = {0};
+    struct map64 seen = {};
     s->watched_count = 0;
     for (const struct step *step = steps; step < steps + count; step++) {
         uint64_t at = step->instruction.operand;
-        if (at < PAGE_BYTES || (int64_t)at < 0 || (*map64_put(&seen, at, NULL))++) continue;
+        if (at < PAGE_BYTES || (int64_t)at < 0 || (*map64_put(&seen, at, nullptr))++) continue;
         ARRAY_ROOM(s->watched, s->watched_count, s->watched_capacity);
         s->watched[s->watched_count++] = at;
     }
@@ -238,7 +238,7 @@ static void report_hold(struct thread *t, bool has_left_loop) {
 
 void spin_on_stop(struct thread *t) {
     report_hold(t, true);
-    t->stretch = (struct spin_stretch){0};
+    t->stretch = (struct spin_stretch){};
 }
 
 /* If SIGTRAP is blocked, a step unblocks it and resets its handler. So we unblock it for the time of the walk. */

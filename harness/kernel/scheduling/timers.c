@@ -217,7 +217,7 @@ static void arm(struct kernel *k, struct timer *timer, uint64_t value_ns, uint64
 
 /* Answers the call, too. Returns false if the setting is invalid. */
 static bool timer_set(struct thread *t, struct timer *timer, uint64_t at, uint64_t old_at, bool absolute) {
-    uint64_t setting[4] = {0}, unit_ns = unit_ns_of(timer), period_ns, value_ns;
+    uint64_t setting[4] = {}, unit_ns = unit_ns_of(timer), period_ns, value_ns;
     bool is_mapped = (!at && timer->kind == TIMER_INTERVAL) || memory_read(t, at, setting, sizeof setting);
     if (!is_mapped || !time_to_ns(setting, unit_ns, &period_ns) || !time_to_ns(setting + 2, unit_ns, &value_ns)) {
         syscall_return(t, is_mapped ? -EINVAL : -EFAULT);
@@ -235,7 +235,7 @@ static struct timer *find_timer(const struct program *p, enum timer_kind kind, i
         struct timer *timer = &p->k->scheduler->timers[i];
         if (timer->program == p && timer->kind == kind && timer->id == id) return timer;
     }
-    return NULL;
+    return nullptr;
 }
 
 static struct timer *add_signal_timer(struct thread *t, enum timer_kind kind, int id, clockid_t clock) {
@@ -277,7 +277,7 @@ void handle_timer_create(struct thread *t) {
     if (syscall_execute(t) || !memory_read(t, t->args[2], &id, sizeof id)) return;
     struct timer *timer = add_signal_timer(t, TIMER_POSIX, id, (clockid_t)t->args[0]);
     const struct thread *receiver =
-        event.sigev_notify == SIGEV_THREAD_ID ? thread_with_tid(t->program, event._sigev_un._tid) : NULL;
+        event.sigev_notify == SIGEV_THREAD_ID ? thread_with_tid(t->program, event._sigev_un._tid) : nullptr;
     timer->receiver = receiver ? receiver->tid : 0;
     timer->signal_number = event.sigev_notify == SIGEV_NONE ? 0 : event.sigev_signo;
     timer->value = event.sigev_value;
@@ -312,19 +312,19 @@ static void reset(struct timer *timer, int copy) {
 
 static struct timer *find_timerfd(const struct kernel *k, int copy) {
     struct stat st;
-    if (!k->scheduler->timers_count || fstat(copy, &st)) return NULL;
+    if (!k->scheduler->timers_count || fstat(copy, &st)) return nullptr;
     for (size_t i = 0; i < k->scheduler->timers_count; i++) {
         struct timer *timer = &k->scheduler->timers[i];
         if (timer->kind == TIMER_DESCRIPTOR && timer->inode == st.st_ino && timer->device == st.st_dev) return timer;
     }
-    return NULL;
+    return nullptr;
 }
 
 void handle_timerfd_create(struct thread *t) {
     struct kernel *k = t->k;
     clockid_t id = (clockid_t)t->args[0];
     uint32_t flags = (uint32_t)t->args[1], ends[2];
-    struct stat st = {0};
+    struct stat st = {};
     if ((id != CLOCK_REALTIME && id != CLOCK_MONOTONIC && id != CLOCK_BOOTTIME) ||
         flags & ~(uint32_t)(TFD_CLOEXEC | TFD_NONBLOCK))
         return; /* Linux returns the error */

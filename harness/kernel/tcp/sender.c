@@ -155,7 +155,7 @@ static void continue_recovery(struct tcp_sender *o, const struct tcp_segment *s)
             if (f->state == FLIGHT_LOST) set_flight_state(o, f, FLIGHT_ON_ITS_WAY);
         }
     }
-    if (was_needless || o->unacknowledged >= o->recovery.end) o->recovery = (struct tcp_recovery){0};
+    if (was_needless || o->unacknowledged >= o->recovery.end) o->recovery = (struct tcp_recovery){};
 }
 
 static void grow_window(struct tcp_sender *o, uint32_t acknowledged) {
@@ -278,7 +278,7 @@ static struct tcp_flight *next_flight(struct tcp *c, uint64_t now_ns) {
         o->stalled_ns = now_ns + tcp_timeout_ns(c);
         c->timers_ns[TIMER_PERSIST] = o->stalled_ns;
     }
-    return NULL;
+    return nullptr;
 }
 
 bool sender_output(struct tcp *c, uint64_t now_ns, struct tcp_segment *out) {

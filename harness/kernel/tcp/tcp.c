@@ -32,7 +32,7 @@ void bytes_drop_before(struct tcp_bytes *b, uint64_t sequence) {
 }
 
 struct bytes bytes_between(const struct tcp_bytes *b, uint64_t from, uint64_t to) {
-    return from < to ? bytes_of(b->data + b->offset + (from - b->first), to - from) : bytes_of(NULL, 0);
+    return from < to ? bytes_of(b->data + b->offset + (from - b->first), to - from) : bytes_of(nullptr, 0);
 }
 
 static void stop_timers(struct tcp *c) {
@@ -71,7 +71,7 @@ void tcp_free(struct tcp *c) {
     struct tcp_sender *o = &c->out;
     *o = (struct tcp_sender){
         .unacknowledged = o->unacknowledged, .next = o->next, .written = o->written, .has_fin = o->has_fin};
-    c->in = (struct tcp_receiver){0};
+    c->in = (struct tcp_receiver){};
 }
 
 void tcp_abort(struct tcp *c, int error) {
@@ -100,7 +100,7 @@ void tcp_close(struct tcp *c, uint64_t now_ns) {
 }
 
 struct tcp_segment tcp_refusal(const struct tcp_segment *s) {
-    if (s->flags & TH_RST) return (struct tcp_segment){0};
+    if (s->flags & TH_RST) return (struct tcp_segment){};
     if (s->flags & TH_ACK) return (struct tcp_segment){TH_RST, .sequence = s->acknowledged};
     return (struct tcp_segment){TH_RST | TH_ACK, .acknowledged = s->sequence + 1};
 }
@@ -180,7 +180,7 @@ void tcp_input(struct tcp *c, uint64_t now_ns, const struct tcp_segment *s) {
 /* A probe has an old sequence number, which the peer answers with an acknowledgement. */
 bool tcp_output(struct tcp *c, uint64_t now_ns, struct tcp_segment *out) {
     *out = c->reset;
-    c->reset = (struct tcp_segment){0};
+    c->reset = (struct tcp_segment){};
     if (out->flags || c->state == TCP_CLOSE) return out->flags;
     if (!sender_output(c, now_ns, out)) {
         if (!c->must_probe && !c->in.must_acknowledge) return false;

@@ -125,7 +125,7 @@ static void restore_signal_mask(const struct thread *t, bool was_blocked) {
 /* The aligned word cannot reach into another page. */
 static void remove_breakpoint(const struct thread *t, uint64_t at, uint8_t original) {
     uint64_t start = at - at % sizeof(long);
-    long word = ptrace(PTRACE_PEEKTEXT, t->tid, start, NULL);
+    long word = ptrace(PTRACE_PEEKTEXT, t->tid, start, nullptr);
     ((uint8_t *)&word)[at - start] = original;
     thread_ptrace(t, PTRACE_POKETEXT, start, (uintptr_t)word);
 }

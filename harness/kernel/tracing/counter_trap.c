@@ -36,19 +36,19 @@ static void on_fault(int signal_number, siginfo_t *info, void *context) {
         return;
     }
     counter_trap_remove();
-    sigaction(SIGSEGV, &previous_action, NULL);
+    sigaction(SIGSEGV, &previous_action, nullptr);
     if (info->si_code <= 0) raise(SIGSEGV); /* it came from another process */
 }
 
 void counter_trap_prepare(void) {
     struct sigaction action = {.sa_sigaction = on_fault, .sa_flags = SA_SIGINFO | SA_ONSTACK};
     sigset_t blocked;
-    pthread_sigmask(SIG_BLOCK, NULL, &blocked);
+    pthread_sigmask(SIG_BLOCK, nullptr, &blocked);
     if (!has_handler && !sigismember(&blocked, SIGSEGV)) has_handler = !sigaction(SIGSEGV, &action, &previous_action);
 }
 
 void counter_trap_finish(void) {
     counter_trap_remove();
-    if (has_handler) sigaction(SIGSEGV, &previous_action, NULL);
+    if (has_handler) sigaction(SIGSEGV, &previous_action, nullptr);
     has_handler = false;
 }

@@ -144,14 +144,14 @@ static const struct vdso_entry {
                {"__vdso_gettimeofday", guest_timeofday},
                {"__vdso_time", guest_time},
                {"__vdso_getcpu", guest_getcpu},
-               {"__vdso_getrandom", NULL}};
+               {"__vdso_getrandom", nullptr}};
 
 /* Writes to the program's memory, even to read-only pages. */
 static bool memory_poke(const struct thread *t, uint64_t at, const void *from, size_t size) {
     for (size_t done = 0; done < size; done += sizeof(long)) {
         size_t count = size - done < sizeof(long) ? size - done : sizeof(long);
         errno = 0;
-        long word = ptrace(PTRACE_PEEKTEXT, t->tid, at + done, NULL);
+        long word = ptrace(PTRACE_PEEKTEXT, t->tid, at + done, nullptr);
         if (errno) return false;
         memcpy(&word, (const uint8_t *)from + done, count);
         if (ptrace(PTRACE_POKETEXT, t->tid, at + done, word)) return false;
@@ -171,7 +171,7 @@ static bool patch_jump(struct thread *t, uint64_t at, const uint8_t *to) {
 static bool patch_vdso(struct thread *t, uint64_t vdso) {
     static const uint8_t refuse[] = {0x48, 0xc7, 0xc0, 0xda, 0xff, 0xff, 0xff, 0xc3}; /* mov rax, -ENOSYS; ret */
     void *own = dlopen("linux-vdso.so.1", RTLD_LAZY | RTLD_NOLOAD);
-    bool patched = own != NULL;
+    bool patched = own != nullptr;
     for (size_t i = 0; own && i < sizeof entries / sizeof *entries; i++) {
         uint64_t function = (uint64_t)(uintptr_t)dlsym(own, entries[i].name);
         uint64_t at = vdso + function - getauxval(AT_SYSINFO_EHDR);
@@ -185,7 +185,7 @@ static bool patch_vdso(struct thread *t, uint64_t vdso) {
 /* Returns the offset of a syscall instruction in the vDSO, or 0. */
 static uint64_t vdso_syscall_offset(void) {
     const uint8_t *vdso = (const uint8_t *)getauxval(AT_SYSINFO_EHDR);
-    const uint8_t *found = vdso ? memmem(vdso, PAGE_BYTES, "\x0f\x05", 2) : NULL;
+    const uint8_t *found = vdso ? memmem(vdso, PAGE_BYTES, "\x0f\x05", 2) : nullptr;
     return found ? (uint64_t)(found - vdso) : 0;
 }
 
@@ -247,8 +247,9 @@ static void image_close(const struct image *image) {
  * error would be a SIGBUS. */
 static void *load_file(int fd, size_t size) {
     struct statfs fs;
-    if (fstatfs(fd, &fs) == 0 && fs.f_type != FUSE_SUPER_MAGIC) return mmap(NULL, size, PROT_READ, MAP_PRIVATE, fd, 0);
-    void *copy = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (fstatfs(fd, &fs) == 0 && fs.f_type != FUSE_SUPER_MAGIC)
+        return mmap(nullptr, size, PROT_READ, MAP_PRIVATE, fd, 0);
+    void *copy = mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (copy == MAP_FAILED || pread(fd, copy, size, 0) == (ssize_t)size) return copy;
     munmap(copy, size);
     return MAP_FAILED;

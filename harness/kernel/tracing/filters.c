@@ -46,7 +46,7 @@ static const struct syscall_row {
 };
 
 const struct kernel_syscall *kernel_syscall(uint32_t number) {
-    return number < COUNT(rows) && rows[number].description.name ? &rows[number].description : NULL;
+    return number < COUNT(rows) && rows[number].description.name ? &rows[number].description : nullptr;
 }
 
 /* Arguments with which a call passes the base filter, although it has a handler. */

@@ -24,7 +24,7 @@ static struct kernel_finding *count_finding(const struct thread *t, enum finding
         trace(k, "%s: %s: %s", history_finding_names[kind], f->program, f->what);
     }
     tracer->findings[i].count++;
-    tracer->unsupported = kind == FINDING_UNSUPPORTED ? &tracer->findings[i] : NULL;
+    tracer->unsupported = kind == FINDING_UNSUPPORTED ? &tracer->findings[i] : nullptr;
     return &tracer->findings[i];
 }
 

@@ -67,7 +67,7 @@ static struct arithmetic decode_arithmetic(const uint8_t *op, const uint8_t *mod
 
 struct instruction instruction_next(const struct thread *t, const struct registers *r) {
     static const uint8_t prefixes[] = {0xf0, 0xf2, 0xf3, 0x2e, 0x36, 0x3e, 0x26, 0x64, 0x65, 0x66, 0x67};
-    uint8_t code[INSTRUCTION_BYTES_MAX] = {0};
+    uint8_t code[INSTRUCTION_BYTES_MAX] = {};
     code_read(t, r->rip, code, sizeof code); /* at the end of a mapping, it reads what there is */
     size_t count = 0;
     while (count < PREFIXES_MAX && memchr(prefixes, code[count], sizeof prefixes)) count++;
@@ -97,7 +97,7 @@ struct instruction instruction_at(const struct thread *t, uint64_t at) {
 }
 
 int trap_cause(const struct thread *t, uint64_t *at) {
-    siginfo_t info = {0};
+    siginfo_t info = {};
     thread_ptrace(t, PTRACE_GETSIGINFO, 0, (uintptr_t)&info);
     *at = (uint64_t)(uintptr_t)info.si_addr;
     return info.si_code;

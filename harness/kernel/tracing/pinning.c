@@ -41,7 +41,7 @@ void pinning_update(struct kernel *k) {
     p->next_choice_ns = now_ns + CHOICE_INTERVAL_NS;
 
     sched_setaffinity(0, sizeof p->allowed, &p->allowed);
-    nanosleep(&(struct timespec){.tv_nsec = 1}, NULL);
+    nanosleep(&(struct timespec){.tv_nsec = 1}, nullptr);
     int cpu = sched_getcpu();
     if (cpu < 0) return;
 

@@ -14,7 +14,7 @@ static bool read_at(FILE *file, uint64_t offset, void *to, size_t size) {
 static FILE *open_mapped_file(pid_t tid, uint64_t *at) {
     char path[1100], line[1024];
     snprintf(path, sizeof path, "/proc/%d/maps", tid);
-    FILE *maps = fopen(path, "re"), *file = NULL;
+    FILE *maps = fopen(path, "re"), *file = nullptr;
     for (uint64_t from, to, offset; maps && !file && fgets(line, sizeof line, maps);) {
         const char *name = strchr(line, '/');
         if (!name || sscanf(line, "%lx-%lx %*s %lx", &from, &to, &offset) != 3 || *at - from >= to - from) continue;

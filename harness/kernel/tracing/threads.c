@@ -25,7 +25,7 @@ static pid_t inner_id(pid_t tid) {
     char text[PAGE_BYTES];
     proc_read(tid, "status", text, sizeof text);
     const char *line = strstr(text, "\nNSpid:");
-    const char *last = line ? memrchr(line, '\t', strcspn(line + 1, "\n")) : NULL;
+    const char *last = line ? memrchr(line, '\t', strcspn(line + 1, "\n")) : nullptr;
     return last ? atoi(last) : 0;
 }
 
@@ -49,7 +49,7 @@ struct stopped_thread *kernel_threads(const struct kernel *k, uint8_t host, size
         struct stopped_thread *s = &all[(*count)++];
         *s = (struct stopped_thread){p->pid, t->tid, inner_id(p->pid), inner_id(t->tid), p->name};
         s->is_running = t->state == THREAD_RUNNING;
-        s->registers = t->in_call ? &t->registers : NULL;
+        s->registers = t->in_call ? &t->registers : nullptr;
     }
     return all;
 }
@@ -67,7 +67,7 @@ struct program *program_with_pid(const struct program *asker, pid_t inner_pid) {
     for (size_t i = 0; i < tracer->programs_count; i++)
         if (in_same_pid_namespace(tracer->programs[i], asker) && program_inner_pid(tracer->programs[i]) == inner_pid)
             return tracer->programs[i];
-    return NULL;
+    return nullptr;
 }
 
 struct thread *thread_with_tid(const struct program *p, pid_t inner_tid) {
@@ -75,7 +75,7 @@ struct thread *thread_with_tid(const struct program *p, pid_t inner_tid) {
         struct thread *t = p->k->tracer->threads[i];
         if (t->program == p && thread_inner_tid(t) == inner_tid) return t;
     }
-    return NULL;
+    return nullptr;
 }
 
 void proc_read(pid_t tid, const char *name, char *text, size_t text_size) {

@@ -119,7 +119,7 @@ bool syscall_try(struct thread *t, const uint64_t args[6]) {
 
 /* The thread stops where Linux handles signals, so Linux chooses between EINTR and a restart as for its own calls. */
 void syscall_interrupt(struct thread *t, enum restart restart) {
-    execute(t, NO_CALL, (uint64_t[6]){0}, true);
+    execute(t, NO_CALL, (uint64_t[6]){}, true);
     syscall_return(t, restart);
 }
 

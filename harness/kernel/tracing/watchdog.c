@@ -53,7 +53,7 @@ struct watchdog {
 
 static void set_timer(struct watchdog *w, uint64_t period_ns) {
     w->is_armed = period_ns != 0;
-    timer_settime(w->timer, 0, &(struct itimerspec){{0, (long)period_ns}, {0, (long)period_ns}}, NULL);
+    timer_settime(w->timer, 0, &(struct itimerspec){{0, (long)period_ns}, {0, (long)period_ns}}, nullptr);
 }
 
 static void on_tick(int signal_number, siginfo_t *info, void *context);
@@ -61,7 +61,7 @@ static void on_tick(int signal_number, siginfo_t *info, void *context);
 static void set_handler(struct watchdog *w, bool interrupts_calls) {
     struct sigaction action = {.sa_sigaction = on_tick, .sa_flags = SA_SIGINFO | (interrupts_calls ? 0 : SA_RESTART)};
     w->interrupts_calls = interrupts_calls;
-    sigaction(SIGALRM, &action, NULL);
+    sigaction(SIGALRM, &action, nullptr);
 }
 
 static void on_tick(int signal_number, siginfo_t *info, void *context) {
@@ -81,7 +81,7 @@ struct watchdog *watchdog_new(struct error *e) {
     if (timer_create(CLOCK_MONOTONIC, &event, &w->timer) == 0) return w;
     error_set(e, "timer_create: %s", strerror(errno));
     free(w);
-    return NULL;
+    return nullptr;
 }
 
 void watchdog_free(struct watchdog *w) {
@@ -250,7 +250,7 @@ int thread_await(struct thread *t, bool in_own_code) {
     while (status == W_STOPCODE(SIGTRAP) && breakpoints_on_trap(t));
     w->is_awaiting = is_nested;
     if (w->interrupts_calls) set_handler(w, false);
-    if (in_own_code && status != STATUS_INTERRUPTED) w->stretch = (struct stretch){0};
+    if (in_own_code && status != STATUS_INTERRUPTED) w->stretch = (struct stretch){};
     return status;
 }
 
@@ -279,14 +279,14 @@ void watchdog_end_look(struct thread *t, struct spin_look look) {
         if (!w->fast_ticks_left) set_timer(w, FAST_TICK_NS);
         w->fast_ticks_left = FAST_TICKS;
     }
-    if (t->state == THREAD_WAITING || t->unhandled) *s = (struct stretch){0};
+    if (t->state == THREAD_WAITING || t->unhandled) *s = (struct stretch){};
 }
 
 /* An interrupt that we sent just as the thread stopped by itself arrives later, and must have no effect then. */
 struct spin_look watchdog_on_interrupt(struct thread *t, size_t period) {
     struct stretch *s = &t->k->tracer->watchdog->stretch;
     bool was_asleep = s->look == LOOK_FOR_SLEEP;
-    struct spin_look look = s->look == LOOK_FOR_SPIN ? begin_look(t, period) : (struct spin_look){0};
+    struct spin_look look = s->look == LOOK_FOR_SPIN ? begin_look(t, period) : (struct spin_look){};
     s->look = LOOK_FOR_NOTHING;
     if (!was_asleep) return look;
     syscall_begin(t, false);

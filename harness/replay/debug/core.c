@@ -90,7 +90,7 @@ static bool add_thread(struct core *c, const struct stopped_thread *t) {
 static void add_process(struct core *c, const struct stopped_thread *t) {
     struct elf_prpsinfo info = {.pr_pid = t->inner_pid};
     char auxv[1024];
-    struct buffer files = {0};
+    struct buffer files = {};
     snprintf(info.pr_fname, sizeof info.pr_fname, "%s", t->program);
     for (size_t i = read_proc(c->tid, "cmdline", info.pr_psargs, sizeof info.pr_psargs - 1); i-- > 0;)
         if (!info.pr_psargs[i] && info.pr_psargs[i + 1]) info.pr_psargs[i] = ' ';
@@ -122,7 +122,7 @@ static bool copy_segment(int memory, int out, Elf64_Phdr *s) {
 }
 
 static bool write_parts(struct core *c, int memory, int out) {
-    Elf64_Ehdr program = {0};
+    Elf64_Ehdr program = {};
     read_proc(c->tid, "exe", &program, sizeof program);
     Elf64_Ehdr header = {.e_type = ET_CORE,
                          .e_machine = program.e_machine,

@@ -34,7 +34,7 @@ int debugger_check(const char *command, struct error *e) {
 
 pid_t fork_dependent(int signal_number) {
     pid_t parent = getpid();
-    fflush(NULL);
+    fflush(nullptr);
     pid_t pid = fork();
     if (pid == 0 && (prctl(PR_SET_PDEATHSIG, signal_number) || getppid() != parent)) _exit(EXIT_INTERNAL);
     return pid;
@@ -58,14 +58,14 @@ static int run_in_foreground(const char *script, const char *folder) {
         memset(&all, 0xff, sizeof all);
         sched_setaffinity(0, sizeof all, &all);
         signal(SIGPIPE, SIG_DFL);
-        if (!folder || chdir(folder) == 0) execl("/bin/sh", "sh", "-c", script, (char *)NULL);
+        if (!folder || chdir(folder) == 0) execl("/bin/sh", "sh", "-c", script, (char *)nullptr);
         perror("harrow replay: cannot start /bin/sh");
         _exit(EXIT_INTERNAL);
     }
     int status = W_EXITCODE(EXIT_INTERNAL, 0);
     if (pid < 0) perror("harrow replay: fork");
     while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR) continue;
-    for (size_t i = 0; i < 3; i++) sigaction(signals[i], &before[i], NULL);
+    for (size_t i = 0; i < 3; i++) sigaction(signals[i], &before[i], nullptr);
     return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
 
@@ -99,7 +99,7 @@ int debugger_run(const char *command, const struct debuggee *d) {
     setenv("HARROW_PROGRAM", is_named ? program : link, 1);
     setenv("HARROW_PROCESS", d->core ? d->core : pid, 1);
     unsetenv("DEBUGINFOD_URLS");
-    struct buffer script = {0};
+    struct buffer script = {};
     int size = first_word_size(command);
     buffer_printf(&script, "exec %.*s", size, command);
     if (is_gdb(command)) buffer_printf(&script, " -q -iex 'set debuginfod enabled off'");
@@ -107,14 +107,14 @@ int debugger_run(const char *command, const struct debuggee *d) {
         buffer_printf(&script, " -ex 'tbreak *%#lx' -ex continue -ex 'info locals'", (unsigned long)d->breakpoint);
     buffer_printf(&script, "%s", command + size);
     if (!strstr(command, "HARROW_PROCESS")) buffer_printf(&script, " \"$HARROW_PROGRAM\" \"$HARROW_PROCESS\"");
-    int status = run_in_foreground((char *)script.data, NULL);
+    int status = run_in_foreground((char *)script.data, nullptr);
     buffer_free(&script);
     return status;
 }
 
 static bool is_traced(void) {
     char *status = file_read_text("/proc/self/status"), *line = strstr(status, "TracerPid:");
-    bool traced = line && strtol(line + strlen("TracerPid:"), NULL, 10) != 0;
+    bool traced = line && strtol(line + strlen("TracerPid:"), nullptr, 10) != 0;
     free(status);
     return traced;
 }

@@ -104,7 +104,7 @@ static void reach_causes(struct search *s, uint32_t step, uint32_t distance) {
 /* Follows an entry, given by its operation or else its index: where it was written, applied first, removed and lost. */
 static void reach_entry(struct search *s, uint32_t op, uint64_t index, uint32_t distance) {
     const struct graph *g = s->g;
-    uint64_t held[NODES_MAX] = {0}, term = UINT64_MAX;
+    uint64_t held[NODES_MAX] = {}, term = UINT64_MAX;
     uint32_t appliers = 0;
     for (const struct graph_effect *e = g->effects; e < g->effects + g->effects_count && e->step < s->end; e++) {
         uint8_t node = g->steps[e->step].node;
@@ -147,7 +147,7 @@ static void reach_entries_of_failure(struct search *s, uint32_t failure) {
  * passes it on with its next message to each node that has not. */
 static void reach_news(struct search *s, uint32_t first) {
     const struct graph *g = s->g;
-    uint32_t heard_in[NODES_MAX], told[NODES_MAX] = {0}; /* a step; a mask of nodes */
+    uint32_t heard_in[NODES_MAX], told[NODES_MAX] = {}; /* a step; a mask of nodes */
     for (size_t i = 0; i < NODES_MAX; i++) heard_in[i] = i == g->steps[first].node ? first : GRAPH_NONE;
     for (uint32_t i = first; i < s->end; i++) {
         uint8_t node = g->steps[i].node;
@@ -212,7 +212,7 @@ struct causes causes_find(const struct graph *g, uint32_t failure, const struct 
             reach_news(&s, g->messages[request].receiver);
     }
     reach_context(&s, context_ns, failure == GRAPH_NONE);
-    struct causes found = {0};
+    struct causes found = {};
     while (s.end) {
         uint32_t closest = 0;
         for (uint32_t i = 0; i < s.end; i++)

@@ -114,7 +114,7 @@ void describe_remarks(const struct graph *g, const struct history *h, uint32_t s
          e = graph_effect_at(g, e->next))
 
 static inline const struct graph_effect *graph_effect_at(const struct graph *g, uint32_t i) {
-    return i == GRAPH_NONE ? NULL : &g->effects[i];
+    return i == GRAPH_NONE ? nullptr : &g->effects[i];
 }
 
 const struct graph_effect *step_effect(const struct graph *g, uint32_t step, uint8_t kind); /* the first, or NULL */

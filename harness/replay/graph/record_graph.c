@@ -156,12 +156,12 @@ static void on_send(struct graph *g, const struct trace_note *n) {
         m.op = g->messages[m.request].op;
         m.for_session = g->messages[m.request].for_session;
     }
-    if (m.route == ROUTE_REQUEST) *map64_put(&r->requests, n->token, NULL) = g->messages_count;
+    if (m.route == ROUTE_REQUEST) *map64_put(&r->requests, n->token, nullptr) = g->messages_count;
     if (m.sender != GRAPH_NONE) add_effect(g, &r->nodes[n->node], EFFECT_SEND, m.text)->message = g->messages_count;
     /* A service replies at once, so the step that asked it is the cause of its reply. */
     if (n->service && m.route == ROUTE_REQUEST && r->last_answer != GRAPH_NONE)
         m.sender = g->messages[r->last_answer].sender;
-    *map64_put(&r->messages, n->message, NULL) = g->messages_count;
+    *map64_put(&r->messages, n->message, nullptr) = g->messages_count;
     ARRAY_ROOM(g->messages, g->messages_count, r->messages_capacity);
     g->messages[g->messages_count++] = m;
 }
@@ -180,14 +180,14 @@ static void on_arrival(struct graph *g, const struct trace_note *n) {
     struct kv_command c;
     if (n->route != ROUTE_REQUEST || m->op == GRAPH_NONE || !kv_command_decode(n->payload, &c)) return;
     m->for_session = c.ops_count == 0;
-    *map64_put(&r->commands, hash_bytes(n->payload, 0), NULL) = m->op | (m->for_session ? FOR_SESSION_BIT : 0);
-    map64_put(&r->command_sizes, n->payload.size, NULL);
+    *map64_put(&r->commands, hash_bytes(n->payload, 0), nullptr) = m->op | (m->for_session ? FOR_SESSION_BIT : 0);
+    map64_put(&r->command_sizes, n->payload.size, nullptr);
 }
 
 static void on_ended(struct graph *g, const struct trace_note *n) {
     uint32_t last = g->recorder->last_answer;
     if (last != GRAPH_NONE && g->messages[last].op == n->message && g->messages[last].arrived_ns == n->time_ns)
-        *map64_put(&g->recorder->answers, n->message, NULL) = last;
+        *map64_put(&g->recorder->answers, n->message, nullptr) = last;
 }
 
 static void on_reaction(struct graph *g, struct recorded_node *node, const struct trace_note *n) {
@@ -229,14 +229,14 @@ static void on_line(void *ctx, const char *line) {
 
 void graph_record(struct graph *g, const struct run_options *o) {
     struct run_options traced = *o;
-    traced.rundb = NULL;
+    traced.rundb = nullptr;
     traced.report = false;
-    traced.progress = NULL;
+    traced.progress = nullptr;
     traced.observers.trace = on_line;
     traced.observers.note = graph_on_note;
     traced.observers.trace_ctx = g;
     struct error e;
-    if (run_once(&traced, NULL, &e)) fprintf(stderr, "note: the run could not be repeated: %s\n", e.text);
+    if (run_once(&traced, nullptr, &e)) fprintf(stderr, "note: the run could not be repeated: %s\n", e.text);
 }
 
 uint32_t graph_answer(const struct graph *g, uint32_t op) {
@@ -258,7 +258,7 @@ uint32_t graph_failure_step(const struct graph *g, const struct check_result *c,
         for (uint32_t i = g->steps_count; i-- > 0;)
             if (g->steps[i].state.known) return i;
     }
-    if (outage_of(c, NULL)) return GRAPH_NONE; /* its operations are only examples */
+    if (outage_of(c, nullptr)) return GRAPH_NONE; /* its operations are only examples */
     uint32_t op = graph_last_op(c, h, true), answer = op == GRAPH_NONE ? GRAPH_NONE : graph_answer(g, op);
     return answer == GRAPH_NONE ? GRAPH_NONE : g->messages[answer].sender;
 }

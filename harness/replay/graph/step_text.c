@@ -11,13 +11,13 @@ const struct graph_effect *step_effect(const struct graph *g, uint32_t step, uin
     EACH_EFFECT(e, g, step) {
         if (e->kind == kind) return e;
     }
-    return NULL;
+    return nullptr;
 }
 
 struct graph_state state_before(const struct graph *g, uint32_t step) {
     for (uint32_t i = g->steps[step].previous; i != GRAPH_NONE; i = g->steps[i].previous)
         if (g->steps[i].state.known) return g->steps[i].state;
-    return (struct graph_state){0};
+    return (struct graph_state){};
 }
 
 bool step_is_election(const struct graph *g, uint32_t step) {
@@ -42,7 +42,7 @@ PRINTF_LIKE(2, 3) static bool add_clause(struct buffer *out, const char *format,
 
 static void name_operation(const struct history *h, uint32_t op, struct buffer *out) {
     if (op >= h->count) return;
-    struct buffer text = {0};
+    struct buffer text = {};
     op_print_briefly(h, op, &text);
     size_t size = text.size < OP_TEXT_MAX ? text.size : OP_TEXT_MAX;
     while (size && size < text.size && (text.data[size] & 0xc0) == 0x80) size--; /* keeps UTF-8 whole */
@@ -76,12 +76,12 @@ void describe_input(const struct graph *g, const struct history *h, uint32_t ste
 /* A message to several nodes counts as one effect. Of a series of appends or applies, the first and last are named. */
 void describe_effects(const struct graph *g, const struct history *h, uint32_t step, struct buffer *out) {
     uint32_t shown = 0, left_out = 0;
-    const struct graph_effect *last = NULL, *last_apply = NULL;
+    const struct graph_effect *last = nullptr, *last_apply = nullptr;
     EACH_EFFECT(e, g, step) {
         if (e->kind == EFFECT_APPLY) last_apply = e;
     }
     EACH_EFFECT(e, g, step) {
-        const struct graph_message *m = e->kind == EFFECT_SEND ? &g->messages[e->message] : NULL;
+        const struct graph_message *m = e->kind == EFFECT_SEND ? &g->messages[e->message] : nullptr;
         const struct graph_effect *next = graph_effect_at(g, e->next);
         bool series = last && last->kind == e->kind;
         bool again = series && m && m->to != NODE_NONE && strcmp(last->text, e->text) == 0;
@@ -137,7 +137,7 @@ static bool remark_on_message(const struct graph *g, uint32_t step, struct buffe
 }
 
 bool step_gets_old_message(const struct graph *g, uint32_t step) {
-    return remark_on_message(g, step, NULL);
+    return remark_on_message(g, step, nullptr);
 }
 
 static void remark_on_crash(const struct graph *g, const struct history *h, uint32_t step, struct buffer *out) {
@@ -176,10 +176,10 @@ static void remark_on_writes(const struct graph *g, uint32_t step, struct buffer
 
 /* Compares the step with what the other nodes had done by then. */
 static void remark_on_others(const struct graph *g, uint32_t step, struct buffer *out) {
-    const struct graph_step *s = &g->steps[step], *leader = NULL, *commit = NULL;
-    const struct graph_message *answer = NULL;
+    const struct graph_step *s = &g->steps[step], *leader = nullptr, *commit = nullptr;
+    const struct graph_message *answer = nullptr;
     EACH_EFFECT(e, g, step) {
-        const struct graph_message *m = e->kind == EFFECT_SEND ? &g->messages[e->message] : NULL;
+        const struct graph_message *m = e->kind == EFFECT_SEND ? &g->messages[e->message] : nullptr;
         if (m && m->index != UINT64_MAX && m->request != GRAPH_NONE) answer = m;
     }
     bool elected = step_is_election(g, step), reads = answer && !step_effect(g, step, EFFECT_APPLY);
@@ -217,13 +217,13 @@ struct entry_history {
 
 /* Looks at an index of the log as it was before the effect `end`. */
 static struct entry_history entry_history(const struct graph *g, uint64_t index, const struct graph_effect *end) {
-    struct entry_history found = {0};
+    struct entry_history found = {};
     for (const struct graph_effect *e = g->effects; e < end; e++) {
         if (e->kind == EFFECT_APPLY && e->index == index && !found.applied) found.applied = e;
         if (g->steps[e->step].node != g->steps[end->step].node) continue;
         if (e->kind == EFFECT_APPEND && e->index == index && !e->is_record) found.held = e;
         if ((e->kind == EFFECT_TRUNCATE && e->index <= index) || (e->kind == EFFECT_SNAPSHOT_RECEIVE && e->rare))
-            found.held = NULL;
+            found.held = nullptr;
     }
     return found;
 }

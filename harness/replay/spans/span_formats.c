@@ -50,7 +50,7 @@ static json_t *span_json(const struct spans *s, const struct run_span *span) {
 
 /* Returns the resourceSpans of up to `most` spans from `first` on. */
 static json_t *batch_json(const struct spans *s, uint32_t first, uint32_t most) {
-    json_t *resources = json_array(), *lists[NODES_MAX + 1] = {NULL};
+    json_t *resources = json_array(), *lists[NODES_MAX + 1] = {};
     for (uint32_t i = first; i < s->count && i - first < most; i++) {
         uint32_t service = s->items[i].node == NODE_NONE ? 0 : s->items[i].node + 1u;
         if (!lists[service]) {
@@ -108,7 +108,7 @@ static size_t keep_answer(char *data, size_t size, size_t count, void *ctx) {
 
 /* A collector that drops spans still answers 200, and counts them in the body. */
 static bool some_were_rejected(const struct buffer *answer) {
-    json_t *o = answer->size ? json_loadb((const char *)answer->data, answer->size, 0, NULL) : NULL;
+    json_t *o = answer->size ? json_loadb((const char *)answer->data, answer->size, 0, nullptr) : nullptr;
     const json_t *count = json_object_get(json_object_get(o, "partialSuccess"), "rejectedSpans");
     bool rejected = json_is_string(count) ? strcmp(json_string_value(count), "0") != 0 : json_number_value(count) > 0;
     json_decref(o);
@@ -117,7 +117,7 @@ static bool some_were_rejected(const struct buffer *answer) {
 
 static int post_batch(CURL *curl, const struct spans *s, uint32_t first, struct error *e) {
     char *body = request_text(s, first, BATCH_SPANS);
-    struct buffer answer = {0};
+    struct buffer answer = {};
     long status = 0;
     curl_easy_setopt(curl, CURLOPT_POSTFIELDS, body);
     curl_easy_setopt(curl, CURLOPT_WRITEDATA, &answer);
@@ -138,7 +138,7 @@ int otlp_send(const struct spans *s, const char *url, struct error *e) {
     const char *path = strchr(strstr(url, "://") + 3, '/');
     char *endpoint = xformat("%s%s", url, !path ? "/v1/traces" : !path[1] ? "v1/traces" : "");
     struct curl_slist *headers =
-        curl_slist_append(curl_slist_append(NULL, "Content-Type: application/json"), "Expect:");
+        curl_slist_append(curl_slist_append(nullptr, "Content-Type: application/json"), "Expect:");
     curl_easy_setopt(curl, CURLOPT_URL, endpoint);
     curl_easy_setopt(curl, CURLOPT_PROXY, "");
     curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
@@ -197,7 +197,7 @@ static int take_lane(FILE *out, struct lanes *l, const struct run_span *span) {
 }
 
 static void write_slices(const struct spans *s, FILE *out, int *tids) {
-    struct lanes lanes[PIDS][SPAN_KINDS] = {0};
+    struct lanes lanes[PIDS][SPAN_KINDS] = {};
     bool named[PIDS] = {false};
     struct start *order = xcalloc(s->count + 1, sizeof *order);
     for (uint32_t i = 0; i < s->count; i++) order[i] = (struct start){s->items[i].start_ns, i};

@@ -39,9 +39,9 @@ static uint32_t add(struct collector *c, struct run_span span) {
 static void add_operation(struct collector *c, uint32_t op) {
     const struct history *h = c->spans->history;
     const char *error = h->error[op] != NO_STRING ? history_text(h, h->error[op]) : history_status_names[h->status[op]];
-    add(c,
-        (struct run_span){SPAN_OPERATION, NODE_NONE, h->invoke_ns[op], h->complete_ns[op],
-                          history_function_name(h, h->f[op]), "", history_answered(h, op) ? NULL : error, op, NO_SPAN});
+    add(c, (struct run_span){SPAN_OPERATION, NODE_NONE, h->invoke_ns[op], h->complete_ns[op],
+                             history_function_name(h, h->f[op]), "", history_answered(h, op) ? nullptr : error, op,
+                             NO_SPAN});
 }
 
 static void add_tries(struct collector *c) {
@@ -55,7 +55,7 @@ static void add_tries(struct collector *c) {
         bool good = t->outcome == TRY_ANSWERED || t->outcome == TRY_SESSION;
         if (c->ops[t->op].tries_count++ == 0) c->ops[t->op].first_try = c->spans->count;
         add(c, (struct run_span){SPAN_TRY, NODE_NONE, t->start_ns, t->end_ns,
-                                 keep(c->spans, "try %s", node_name(t->node).text), outcome, good ? NULL : outcome,
+                                 keep(c->spans, "try %s", node_name(t->node).text), outcome, good ? nullptr : outcome,
                                  t->op, t->op});
     }
     free(order);
@@ -77,7 +77,7 @@ static uint32_t add_message(struct collector *c, uint32_t op, uint32_t message, 
     int word = (int)strcspn(m->text, " ");
     const char *name = m->to == NODE_NONE ? keep(c->spans, "%.*s to the client", word, m->text)
                                           : keep(c->spans, "%.*s to %s", word, m->text, node_name(m->to).text);
-    const char *error = arrived ? NULL : m->lost ? "lost" : "still in flight at the end";
+    const char *error = arrived ? nullptr : m->lost ? "lost" : "still in flight at the end";
     *known = add(c, (struct run_span){SPAN_MESSAGE, m->from, m->sent_ns, m->lost ? m->sent_ns : m->arrived_ns, name,
                                       m->text, error, op, parent == NO_SPAN ? try_at(c, op, m->sent_ns) : parent});
     return (uint32_t)*known;
@@ -112,8 +112,8 @@ static void add_write(struct collector *c, const struct graph_effect *e) {
     uint32_t input = add_input(c, e->op, step);
     add_sends(c, e->op, e->step, input, false);
     if (!e->written) return;
-    const struct graph_step *end = e->synced_by == GRAPH_NONE ? NULL : &c->graph->steps[e->synced_by];
-    const char *error = !end ? "not synced at the end" : end->input == INPUT_DOWN ? "the node went down" : NULL;
+    const struct graph_step *end = e->synced_by == GRAPH_NONE ? nullptr : &c->graph->steps[e->synced_by];
+    const char *error = !end ? "not synced at the end" : end->input == INPUT_DOWN ? "the node went down" : nullptr;
     uint32_t sync = add(c, (struct run_span){SPAN_SYNC, step->node, step->time_ns, end ? end->time_ns : UINT64_MAX,
                                              "sync", e->text, error, e->op, input});
     if (!error) add_sends(c, e->op, e->synced_by, sync, false);
@@ -125,10 +125,10 @@ static void add_apply(struct collector *c, const struct graph_effect *e) {
     struct op_state *state = &c->ops[e->op];
     if (state->written && !state->committed && !e->for_session) {
         state->committed = true;
-        add(c, (struct run_span){SPAN_COMMIT, step->node, state->written_ns, step->time_ns, "commit", e->text, NULL,
+        add(c, (struct run_span){SPAN_COMMIT, step->node, state->written_ns, step->time_ns, "commit", e->text, nullptr,
                                  e->op, try_at(c, e->op, state->written_ns)});
     }
-    add(c, (struct run_span){SPAN_APPLY, step->node, step->time_ns, step->time_ns, "apply", e->text, NULL, e->op,
+    add(c, (struct run_span){SPAN_APPLY, step->node, step->time_ns, step->time_ns, "apply", e->text, nullptr, e->op,
                              add_input(c, e->op, step)});
 }
 
@@ -192,7 +192,7 @@ void spans_collect(struct spans *s, const struct run_info *info, const struct hi
     for (uint32_t i = 0; i < h->faults_count; i++) {
         const struct fault_record *f = &h->faults[i];
         add(&c, (struct run_span){SPAN_FAULT, NODE_NONE, f->start_ns, f->end_ns, history_text(h, f->name),
-                                  history_text(h, f->detail), NULL, GRAPH_NONE, NO_SPAN});
+                                  history_text(h, f->detail), nullptr, GRAPH_NONE, NO_SPAN});
     }
     map64_free(&c.messages);
     free(c.ops);
@@ -204,7 +204,7 @@ void spans_free(struct spans *s) {
 }
 
 static json_t *value_text(const struct history *h, struct value v) {
-    struct buffer b = {0};
+    struct buffer b = {};
     history_value_print(h, v, &b);
     buffer_append(&b, "", 1);
     json_t *text = json_text((const char *)b.data);

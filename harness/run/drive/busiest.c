@@ -8,7 +8,7 @@
 
 void busiest_add_up(struct runner *r) {
     struct busiest *b = &r->seen.busiest;
-    struct node_counters most = {0};
+    struct node_counters most = {};
     struct world_counters now;
     if (!r->target->runs_in_process || r->world->real_time) return;
     r->world->ops->counters(r->world, &now);

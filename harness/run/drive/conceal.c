@@ -30,7 +30,7 @@ static void conceal_lines(const struct target *t, const char *label, struct byte
 
 /* Adds the spellings of secrets in a scenario's file to those of the target, if the file is there. */
 static void read_spellings(const struct target *t, const char *path) {
-    char *name = NULL;
+    char *name = nullptr;
     struct bytes text = {};
     struct buffer unused = {};
     if (script_find(path, &name, &text, &(struct error){""})) return;

@@ -42,7 +42,7 @@ struct shape_evidence shape_evidence_of(const struct runner *r) {
     e.asked = first_nodes(w->nodes - w->spares) & ~r->world->not_serving;
     e.is_one_cluster = r->target->services.count || runner_membership(r);
 
-    const char *kinds[NODES_MAX] = {NULL};
+    const char *kinds[NODES_MAX] = {};
     EACH_PLACE(node, e.slots) {
         struct node_status status = r->world->ops->node_status(r->world, (uint8_t)node);
         const struct service *s = service_of_node(&r->target->services, node);
@@ -58,7 +58,7 @@ struct shape_evidence shape_evidence_of(const struct runner *r) {
 }
 
 struct shape current_shape(const struct runner *r) {
-    if (r->target->known_store) return (struct shape){0};
+    if (r->target->known_store) return (struct shape){};
     struct shape_evidence e = shape_evidence_of(r);
     return shape_complete(&r->declared.shape, &e);
 }

@@ -56,7 +56,7 @@ static size_t add_to_journal(struct injector *in, const struct fault_spec *spec,
 
 static void describe_fault(struct fault_record *f, const struct fault_spec *spec, const struct fault_scope *scope) {
     static_assert(sizeof f->links == sizeof scope->links, "a record has room for all links");
-    struct buffer text = {0};
+    struct buffer text = {};
     f->nodes = scope->nodes;
     f->cuts = scope->cuts && spec->link.cut;
     memcpy(f->links, scope->links, sizeof f->links);
@@ -75,7 +75,7 @@ static uint32_t add_to_history(struct injector *in, const struct fault_request *
     ARRAY_ROOM(in->skipped, record, in->skipped_capacity);
     in->skipped[record] = false;
     c->history->faults[record].line = r->line;
-    c->scopes[record] = has_scope ? fault_scope_of(&r->spec) : (struct fault_scope){0};
+    c->scopes[record] = has_scope ? fault_scope_of(&r->spec) : (struct fault_scope){};
     c->scopes[record].continues = r->continues;
     if (has_scope && c->history->keeps_tries) describe_fault(&c->history->faults[record], &r->spec, &c->scopes[record]);
     /* Clients that cannot look up a node cannot use it, however healthy it is. */
@@ -102,7 +102,7 @@ static uint32_t unlinked_nodes(uint32_t nodes, const uint32_t *cuts, uint32_t no
 
 static void update_partition_sides(struct injector *in) {
     struct world *w = in->base.world;
-    uint32_t nodes = in->config->nodes, cut[NODES_MAX] = {0}, sides[NODES_MAX];
+    uint32_t nodes = in->config->nodes, cut[NODES_MAX] = {}, sides[NODES_MAX];
     memset(w->roster.cuts, 0, sizeof w->roster.cuts);
     in->has_cuts = false;
     for (size_t i = 0; i < in->active_count; i++) {
@@ -291,7 +291,7 @@ static bool end_fault(struct script_cluster *c, uint32_t record, uint64_t *affec
     if (at == in->active_count) return false;
     struct injected_fault fault = in->active[at];
     memmove(&in->active[at], &in->active[at + 1], (--in->active_count - at) * sizeof *in->active);
-    struct fault_evidence evidence = {0};
+    struct fault_evidence evidence = {};
     if (fault.world_id) evidence = c->world->ops->fault_end(c->world, fault.world_id);
     if (!evidence.affected && fault.kept_down) evidence = (struct fault_evidence){fault.kept_down, fault.kept_down};
     if (in->options->journal && fault.world_id && !in->healed) {
@@ -415,7 +415,7 @@ static int begin_fault(struct script_cluster *c, struct fault_request r, uint32_
     enum omission omission = why_left_out(in, &r, spared);
     report_omission(in, &r, omission);
 
-    struct injected_fault fault = {0};
+    struct injected_fault fault = {};
     uint8_t leader = NODE_NONE;
     size_t first_task = c->world->tasks.count;
     if (!omission) {
@@ -436,7 +436,7 @@ static int begin_fault(struct script_cluster *c, struct fault_request r, uint32_
     ARRAY_ROOM(in->active, in->active_count, in->active_capacity);
     in->active[in->active_count++] = fault;
     update_partition_sides(in);
-    if (r.spec.kind == FAULT_MEMBERS) end_fault(c, *record, &(uint64_t){0});
+    if (r.spec.kind == FAULT_MEMBERS) end_fault(c, *record, &(uint64_t){});
     return 0;
 }
 
@@ -501,7 +501,7 @@ static void end_lag_of_names(struct script_cluster *c) {
 
 void injector_heal(struct injector *in) {
     in->healed = true;
-    while (in->active_count) end_fault(&in->base, in->active[in->active_count - 1].record, &(uint64_t){0});
+    while (in->active_count) end_fault(&in->base, in->active[in->active_count - 1].record, &(uint64_t){});
     if (in->base.scopes) end_lag_of_names(&in->base);
     if (in->base.membership) membership_heal(in->base.membership);
 }
@@ -513,5 +513,5 @@ void injector_free(struct injector *in) {
     free(in->active);
     free(in->armed);
     free(in->transfers_ns);
-    *in = (struct injector){0};
+    *in = (struct injector){};
 }

@@ -51,7 +51,7 @@ void last_calls_free(struct last_calls *c) {
     free(c->limits_ns);
     free(c->open);
     free(c->log);
-    *c = (struct last_calls){0};
+    *c = (struct last_calls){};
 }
 
 void last_calls_on_sent(struct runner *r, const struct request *q, enum request_class class) {
@@ -119,7 +119,7 @@ static void end_call(struct runner *r, const struct completion *done) {
     struct open_call *call = call_of(r, done->client);
     loop_record_outcome(r, done);
     if (done->status == OP_OK) end_wait(call->awaited, now_ns(r));
-    call->awaited = NULL;
+    call->awaited = nullptr;
     r->calls.open_count--;
 }
 

@@ -42,7 +42,7 @@ struct gen_context loop_context(const struct runner *r) {
         .free_clients = r->loop.clients_free,
         .history = r->history,
         .layout = r->loop.layout,
-        .surges = r->loop.final_phase ? NULL : &r->scenario->surges,
+        .surges = r->loop.final_phase ? nullptr : &r->scenario->surges,
     };
 }
 
@@ -71,7 +71,7 @@ static char *base_name_of(const char *path) {
 
 int refuse_operation(const struct run_options *o, const struct target *t, const char *function, struct error *e) {
     char *target = base_name_of(o->target->spec), *scenario = base_name_of(o->scenario_name);
-    struct buffer others = {0};
+    struct buffer others = {};
     for (uint16_t i = 0; i < OP_CUSTOM && t->known_store; i++)
         buffer_printf(&others, "%s%s",
                       i == 0              ? "; it supports "
@@ -103,7 +103,7 @@ static void submit_op(struct runner *r, uint32_t client, struct world_op op) {
 
 static void trace_invocation(const struct runner *r, uint32_t op) {
     const struct history *h = r->history;
-    struct buffer line = {0};
+    struct buffer line = {};
     buffer_printf(&line, "%12.6f  client %s: operation %u begins: %s %s ", ns_to_seconds(now_ns(r)),
                   client_of_op(h, op).text, op, history_function_name(h, h->f[op]), history_text(h, h->key[op]));
     history_value_print(h, h->argument[op], &line);
@@ -124,11 +124,11 @@ static void stop_at_operation(const struct runner *r, uint32_t op, bool ends) {
  * Returns false if the script failed. */
 static bool recipe_step(struct runner *r, uint32_t client, uint32_t op, const struct completion *step) {
     struct gen_context c = loop_context(r);
-    struct gen_answer answer = {0};
+    struct gen_answer answer = {};
     if (step) answer = (struct gen_answer){step->status, step->result, step->error, (uint8_t)step->error_kind};
     struct gen_step next = {.kind = STEP_END};
     struct generator *g = r->loop.client[client].recipe;
-    if (g->ops->step(g, &c, client, step ? &answer : NULL, &next, &r->failure)) return loop_halt(r, HALT_SCRIPT);
+    if (g->ops->step(g, &c, client, step ? &answer : nullptr, &next, &r->failure)) return loop_halt(r, HALT_SCRIPT);
     if (r->loop.abandons && next.kind != STEP_END)
         next = (struct gen_step){STEP_END, .answer = {OP_INFO, .error = history_intern(r->history, "abandoned")}};
     if (next.kind == STEP_TRANSACTION) submit_op(r, client, (struct world_op){op, OP_TXN, NO_STRING, next.argument});
@@ -137,7 +137,7 @@ static bool recipe_step(struct runner *r, uint32_t client, uint32_t op, const st
         r->world->ops->wake_at(r->world, c.now_ns + next.pause_ns, RECIPE_TAG | client);
     }
     if (next.kind != STEP_END) return true;
-    r->loop.client[client].recipe = NULL;
+    r->loop.client[client].recipe = nullptr;
     bool passed_on = step && step->error == next.answer.error; /* the recipe kept the error of its last step */
     const struct gen_answer *a = &next.answer;
     const struct history *h = r->history;
@@ -165,7 +165,7 @@ static uint64_t latency_start_ns(const struct runner *r, const struct gen_op *g,
 
 bool loop_fit_to_target(struct runner *r, struct gen_op *g) {
     g->replaces_recipe = g->recipe && target_implements(r, g->f);
-    if (g->replaces_recipe) g->recipe = NULL;
+    if (g->replaces_recipe) g->recipe = nullptr;
     uint16_t f = g->recipe ? OP_TXN : g->f;
     if (check_function(r, f, &r->failure) == 0) return true;
     if (f < OP_CUSTOM) r->loop.refused_operations = 1u << f; /* any other name may be misspelt */
@@ -186,7 +186,7 @@ static bool start_operation(struct runner *r, const struct request_owner *owner,
         submit_op(r, g->client,
                   (struct world_op){op, g->f, g->key, g->argument, .replaces_recipe = g->replaces_recipe});
     stop_at_operation(r, op, false);
-    return !g->recipe || recipe_step(r, g->client, op, NULL);
+    return !g->recipe || recipe_step(r, g->client, op, nullptr);
 }
 
 /* Takes the next operation from the generator, records it and starts it. */
@@ -599,7 +599,7 @@ void loop_run(struct runner *r, struct generator *g, uint64_t until_ns, bool dra
         r->on_slice(r);
     }
     if (g) stop_generator(r, g);
-    r->loop.generator = NULL;
+    r->loop.generator = nullptr;
     for (uint32_t client = 0; g && client < r->loop.clients; client++) end_client_start(r, client);
 }
 
@@ -611,7 +611,7 @@ void loop_run_for(struct runner *r, struct generator *g, const struct request_ow
 
 void loop_abandon_operations(struct runner *r, uint64_t until_ns) {
     r->loop.abandons = true;
-    loop_run(r, NULL, until_ns, true);
+    loop_run(r, nullptr, until_ns, true);
     r->loop.abandons = false;
 }
 
@@ -632,5 +632,5 @@ void loop_probe(struct runner *r, struct world_op op) {
     r->world->ops->submit(r->world, 0, &op);
     /* A simulated host starts HTTP requests only after an event. The next may come after the probe's timeout. */
     if (!r->target->runs_in_process) r->world->ops->wake_at(r->world, now_ns(r), TAG_PROBE);
-    loop_run(r, NULL, UINT64_MAX, true);
+    loop_run(r, nullptr, UINT64_MAX, true);
 }

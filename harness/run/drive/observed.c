@@ -95,7 +95,7 @@ bool runner_has_sent(const struct runner *r, uint16_t f) {
 static void free_served_keys(struct served_keys *s) {
     free(s->keys);
     map64_free(&s->index);
-    *s = (struct served_keys){0};
+    *s = (struct served_keys){};
 }
 
 /* Keeps the arrays, since a hunt makes many runs. */
@@ -109,11 +109,11 @@ void observed_reset(struct observed *o, uint32_t clients) {
     polled_roles_free(&o->roles);
     free_served_keys(&o->served);
     map64_free(&o->shape.key_groups);
-    o->shape = (struct seen_shape){0};
+    o->shape = (struct seen_shape){};
     o->recoveries.count = 0;
     memset(o->recoveries.open, 0, sizeof o->recoveries.open);
     o->asked.count = 0;
-    o->busiest = (struct busiest){0};
+    o->busiest = (struct busiest){};
 }
 
 void observed_free(struct observed *o) {
@@ -131,11 +131,11 @@ void observed_free(struct observed *o) {
 void runner_free_for_report(struct runner *r) {
     if (r->backend == BACKEND_SIMULATOR && !r->test_maker) { /* the other worlds have processes, and keep little */
         r->world->ops->free(r->world);
-        r->world = NULL;
+        r->world = nullptr;
     }
     struct requests *q = &r->seen.requests;
     free(q->log);
-    q->log = NULL;
+    q->log = nullptr;
     q->count = q->capacity = 0;
 }
 

@@ -5,7 +5,7 @@
 #include <sys/param.h>
 
 static struct role_span *latest_span(const struct polled_roles *p, uint8_t node) {
-    return p->node[node].latest ? &p->spans[p->node[node].latest - 1] : NULL;
+    return p->node[node].latest ? &p->spans[p->node[node].latest - 1] : nullptr;
 }
 
 static bool is_down(const struct role_span *latest) {
@@ -92,5 +92,5 @@ void polled_roles_update(struct polled_roles *p, struct history *h, uint64_t now
 
 void polled_roles_free(struct polled_roles *p) {
     free(p->spans);
-    *p = (struct polled_roles){0};
+    *p = (struct polled_roles){};
 }

@@ -35,7 +35,7 @@ static const struct target *use_settings(const void *asked, const char *settings
     free(spec);
     if (t && t->runs_in_process != (*a->target)->runs_in_process) { /* harrow has prepared its process by now */
         error_set(e, "a scenario cannot choose `process`; use --target %s:process=true", t->name);
-        return NULL;
+        return nullptr;
     }
     if (t) *a->target = t;
     return t;
@@ -53,7 +53,7 @@ static struct script *load_script(const struct run_options *o, struct unknown_ke
     const char *moments[MOMENTS_MAX];
     size_t moments_count = target_all_moments(o->target, !world_is_real_time(o->world), moments);
     const struct target *target = target_for_mutant(o->target, o->mutant);
-    const char *const *messages = world_is_real_time(o->world) ? NULL : target_message_names(target);
+    const char *const *messages = world_is_real_time(o->world) ? nullptr : target_message_names(target);
     enum backend backend = backend_of(target, o->world, &o->hosts);
     struct script_options so = {.seed = o->seed,
                                 .sets = o->sets,
@@ -83,29 +83,29 @@ static struct script *load_script(const struct run_options *o, struct unknown_ke
     json_t *generated = json_deep_copy(o->generated);
     so.generated = generated;
     bool is_resolved = !run_resolve_scenario(o, &text, e) && !run_resolve_generated(o, generated, e);
-    struct script *s = is_resolved ? script_load(o->scenario_name, bytes_of(text.data, text.size), &so, e) : NULL;
+    struct script *s = is_resolved ? script_load(o->scenario_name, bytes_of(text.data, text.size), &so, e) : nullptr;
     json_decref(generated);
     buffer_free(&text);
     return s;
 }
 
 struct script *run_load_script(const struct run_options *o, struct error *e) {
-    return run_refuse_secret_settings(o, e) ? NULL : load_script(o, NULL, NULL, e);
+    return run_refuse_secret_settings(o, e) ? nullptr : load_script(o, nullptr, nullptr, e);
 }
 
 /* Callers use this to find out which settings belong to the target. Until they know, its steps must not be tried. */
 bool run_script_loads(const struct run_options *o, struct unknown_key *unknown_key) {
     struct run_options untried = *o;
     untried.steps = (struct known_steps){true, run_refused_steps(o, false)};
-    if (unknown_key) *unknown_key = (struct unknown_key){0};
-    struct script *s = load_script(&untried, unknown_key, NULL, &(struct error){""});
-    bool loads = s != NULL;
+    if (unknown_key) *unknown_key = (struct unknown_key){};
+    struct script *s = load_script(&untried, unknown_key, nullptr, &(struct error){""});
+    bool loads = s != nullptr;
     script_free(s);
     return loads;
 }
 
 char *run_lacked_setting(const struct run_options *o) {
-    char *name = NULL;
-    script_free(load_script(o, NULL, &name, NULL));
+    char *name = nullptr;
+    script_free(load_script(o, nullptr, &name, nullptr));
     return name;
 }

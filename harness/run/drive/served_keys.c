@@ -22,7 +22,7 @@ static struct value key_of(const struct history *h, const struct request_kind *k
 
 const struct served_key *served_key_find(const struct runner *r, size_t kind, struct value key) {
     const uint64_t *at = map64_get(&r->seen.served.index, hash_of(kind, key));
-    return at ? &r->seen.served.keys[*at] : NULL;
+    return at ? &r->seen.served.keys[*at] : nullptr;
 }
 
 static struct served_key *find_or_add(struct served_keys *s, size_t kind, struct value key) {

@@ -8,12 +8,12 @@ static const struct field phase_fields[] = {
     {FIELD(node_phase, leaving, AS_FLAG)},
     {FIELD(node_phase, unhealthy, AS_FLAG)},
     {FIELD(node_phase, unproven, AS_FLAG)},
-    {0},
+    {},
 };
 static const struct field place_fields[] = {
     {FIELD(failure_place, cause, AS_STRING)},          {FIELD(failure_place, headline, AS_STRING)},
     {FIELD(failure_place, stack, AS_STRING)},          {FIELD(failure_place, is_expected, AS_FLAG)},
-    {FIELD(failure_place, is_network_error, AS_FLAG)}, {0},
+    {FIELD(failure_place, is_network_error, AS_FLAG)}, {},
 };
 static const struct field exit_fields[] = {
     {FIELD(node_exit, time_ns, AS_INTEGER)},
@@ -30,7 +30,7 @@ static const struct field exit_fields[] = {
     {FIELD(node_exit, program, AS_INTEGER), .below = PROGRAMS_MAX},
     {FIELD(node_exit, life_ns, AS_INTEGER)},
     {FIELD(node_exit, place, AS_OBJECT), place_fields},
-    {0},
+    {},
 };
 static const struct field failure_fields[] = {
     {FIELD(node_failure, time_ns, AS_INTEGER)},
@@ -43,7 +43,7 @@ static const struct field failure_fields[] = {
     {FIELD(node_failure, place, AS_OBJECT), place_fields},
     {FIELD(node_failure, program, AS_INTEGER), .below = PROGRAMS_MAX},
     {FIELD(node_failure, log_offset, AS_INTEGER)},
-    {0},
+    {},
 };
 static const struct field delivery_fields[] = {
     {FIELD(delivery, first_ns, AS_INTEGER)},
@@ -52,7 +52,7 @@ static const struct field delivery_fields[] = {
     {FIELD(delivery, fault, AS_FAULT), .below = UINT32_MAX},
     {FIELD(delivery, node, AS_NODE)},
     {FIELD(delivery, kind, AS_INTEGER), .below = DELIVERY_KINDS},
-    {0},
+    {},
 };
 static const struct field client_incident_fields[] = {
     {FIELD(client_incident, from_ns, AS_INTEGER)},
@@ -70,12 +70,12 @@ static const struct field client_incident_fields[] = {
     {FIELD(client_incident, was_ready, AS_FLAG)},
     {FIELD(client_incident, after_unknown, AS_FLAG)},
     {FIELD(client_incident, place, AS_OBJECT), place_fields},
-    {0},
+    {},
 };
 static const struct field client_incidents_fields[] = {
     {FIELD_LIST(client_incidents, list, count, AS_OBJECT), client_incident_fields},
     {FIELD(client_incidents, is_shared, AS_FLAG)},
-    {0},
+    {},
 };
 const struct field exit_facts_fields[] = {
     {FIELD_LIST(exit_facts, exits, exits_count, AS_OBJECT), exit_fields},
@@ -96,5 +96,5 @@ const struct field exit_facts_fields[] = {
     {FIELD(exit_facts, invariant, AS_STRING)},
     {FIELD(exit_facts, violation, AS_STRING)},
     {FIELD(exit_facts, names_cause, AS_FLAG)},
-    {0},
+    {},
 };

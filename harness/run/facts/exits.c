@@ -39,7 +39,7 @@ static void deliver(struct deliveries *all, const struct armed_fault *a, uint32_
 static void attribute(struct deliveries *all, const struct disk_effect *e, uint32_t kind) {
     const struct injector *in = &all->runner->injector;
     const struct fault_record *faults = all->runner->history->faults;
-    const struct armed_fault *last = NULL;
+    const struct armed_fault *last = nullptr;
     for (size_t i = 0; i < in->armed_count && in->armed[i].record < e->faults; i++) {
         const struct armed_fault *a = &in->armed[i];
         if (!(a->nodes >> e->node & 1) || !(a->on_use >> kind & 1)) continue;

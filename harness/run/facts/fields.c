@@ -36,7 +36,7 @@ char *field_items(const struct field *f, const void *object, const struct histor
 
 /* Returns a string, or an array of bytes if JSON cannot hold the text. */
 static json_t *bytes_to_json(struct bytes text) {
-    json_t *out = memchr(text.data, 0, text.size) ? NULL : json_stringn((const char *)text.data, text.size);
+    json_t *out = memchr(text.data, 0, text.size) ? nullptr : json_stringn((const char *)text.data, text.size);
     if (out) return out;
     out = json_array();
     for (size_t i = 0; i < text.size; i++) json_array_append_new(out, json_integer(text.data[i]));
@@ -65,14 +65,14 @@ static json_t *item_to_json(const struct field *f, const void *from, const struc
 /* Returns the table of a packed list's columns. A list of plain numbers has one column, which is put into `single`. */
 static const struct field *columns_of(const struct field *f, struct field single[2]) {
     single[0] = (struct field){.name = "value", .size = f->size, .kind = f->kind, .below = f->below};
-    single[1] = (struct field){0};
+    single[1] = (struct field){};
     return f->kind == AS_OBJECT ? f->fields : single;
 }
 
 static json_t *pack_list(const struct field *f, const char *items, size_t count) {
     json_t *columns = json_object();
     struct field single[2];
-    struct buffer text = {0};
+    struct buffer text = {};
     for (const struct field *c = columns_of(f, single); c->name; c++, text.size = 0) {
         assert(c->kind <= AS_FLAG && c->shape == SHAPE_SINGLE);
         for (uint64_t i = 0, previous = 0; i < count; i++) {
@@ -94,15 +94,15 @@ static json_t *pack_list(const struct field *f, const char *items, size_t count)
 static json_t *field_to_json(const struct field *f, const void *from, const struct history *h) {
     size_t count;
     const char *at = field_items(f, from, h, &count);
-    if (count == 0) return NULL;
+    if (count == 0) return nullptr;
     if (f->packed) return pack_list(f, at, count);
     if (f->shape == SHAPE_SINGLE)
-        return (f->kind == AS_FLAG || f->kind == AS_TEXT) && !*at ? NULL : item_to_json(f, at, h);
+        return (f->kind == AS_FLAG || f->kind == AS_TEXT) && !*at ? nullptr : item_to_json(f, at, h);
 
     const char *end = at + count * f->size;
     bool trims = f->shape == SHAPE_ARRAY && f->kind != AS_INTERNED && f->kind != AS_FUNCTION;
     while (trims && end > at && !end[-1]) end--;
-    json_t *array = at < end ? json_array() : NULL;
+    json_t *array = at < end ? json_array() : nullptr;
     for (; at < end; at += f->size) json_array_append_new(array, item_to_json(f, at, h));
     return array;
 }
@@ -120,7 +120,7 @@ json_t *fields_to_json(const struct field *fields, const void *from, const struc
 static struct bytes bytes_from_json(const json_t *item, struct arena *a) {
     size_t size = json_is_string(item) ? json_string_length(item) : json_array_size(item);
     if (json_is_string(item)) return bytes_of(arena_copy(a, json_string_value(item), size + 1), size);
-    if (size == 0) return bytes_of(NULL, 0);
+    if (size == 0) return bytes_of(nullptr, 0);
     uint8_t *text = arena_alloc(a, size + 1);
     for (size_t i = 0; i <= size; i++) text[i] = (uint8_t)json_integer_value(json_array_get(item, i));
     return bytes_of(text, size);
@@ -142,7 +142,7 @@ static bool set_integer(const struct field *f, uint64_t value, void *to, const s
 static const char *item_from_json(const struct field *f, const json_t *item, void *to, struct history *h,
                                   struct arena *a) {
     bool is_text = f->kind == AS_STRING || f->kind == AS_INTERNED || f->kind == AS_FUNCTION;
-    struct bytes text = is_text ? bytes_from_json(item, a) : bytes_of(NULL, 0);
+    struct bytes text = is_text ? bytes_from_json(item, a) : bytes_of(nullptr, 0);
     switch (f->kind) {
     case AS_FLAG: *(bool *)to = json_is_true(item); break;
     case AS_REAL: *(double *)to = json_is_null(item) ? (double)NAN : json_number_value(item); break;
@@ -151,9 +151,9 @@ static const char *item_from_json(const struct field *f, const json_t *item, voi
     case AS_INTERNED: *(uint32_t *)to = text.data ? history_intern_bytes(h, text) : NO_STRING; break;
     case AS_FUNCTION: *(uint16_t *)to = text.size ? history_function(h, (const char *)text.data) : FUNCTION_NONE; break;
     case AS_OBJECT: return fields_from_json(f->fields, item, to, h, a);
-    default: return set_integer(f, (uint64_t)json_integer_value(item), to, h) ? NULL : f->name;
+    default: return set_integer(f, (uint64_t)json_integer_value(item), to, h) ? nullptr : f->name;
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool unpack_list(const struct field *f, const json_t *columns, char *items, size_t count,
@@ -194,7 +194,7 @@ static bool allocate_list(const struct field *f, const json_t *value, char *obje
 
 const char *fields_from_json(const struct field *fields, const json_t *object, void *to, struct history *h,
                              struct arena *a) {
-    const char *wrong = NULL;
+    const char *wrong = nullptr;
     for (const struct field *f = fields; f->name && !wrong; f++) {
         const json_t *value = json_object_get(object, f->name);
         if (f->shape > SHAPE_ARRAY && !allocate_list(f, value, to, h, a)) return f->name;

@@ -8,7 +8,7 @@ static const struct field kind_fields[] = {
     {FIELD(sent_kind, first_txn, AS_OP)},
     {FIELD(sent_kind, served, AS_FLAG)},
     {FIELD(sent_kind, guess, AS_INTERNED)},
-    {0},
+    {},
 };
 const struct field load_facts_fields[] = {
     {FIELD(load_facts, min_ops, AS_INTEGER)},
@@ -19,7 +19,7 @@ const struct field load_facts_fields[] = {
     {FIELD(load_facts, busiest_node, AS_NODE)},
     {FIELD(load_facts, busy_ns, AS_INTEGER)},
     {FIELD(load_facts, elapsed_ns, AS_INTEGER)},
-    {0},
+    {},
 };
 
 static bool checks_values(const struct scenario *s) {

@@ -24,13 +24,13 @@ static void collect_leaders(const struct runner *r, struct facts *f) {
 void collect_nemeses(const struct runner *r, struct facts *f) {
     const struct target *t = r->target;
     bool has_invariants = r->options->invariants && t->runs_in_process && !r->world->real_time;
-    f->nemeses = (struct nemesis_facts){.log = r->script ? *script_nemesis_log(r->script) : (struct nemesis_log){0},
+    f->nemeses = (struct nemesis_facts){.log = r->script ? *script_nemesis_log(r->script) : (struct nemesis_log){},
                                         .skipped = r->injector.skipped,
                                         .skipped_count = r->injector.skipped ? r->history->faults_count : 0,
                                         .dead = r->world->roster.dead,
                                         .twinned = twins_originals(&r->world->activity.twins),
                                         .proven_twins = r->world->activity.twins.proven,
-                                        .drawn = r->scenario->drawn != NULL,
+                                        .drawn = r->scenario->drawn != nullptr,
                                         .optional = r->scenario->optional_nemeses,
                                         .lists_operations = r->scenario->lists_operations,
                                         .invariants = has_invariants && !r->world->roster.restores,
@@ -55,24 +55,24 @@ static const struct field nemesis_fields[] = {
     {FIELD(nemesis_record, transfers, AS_INTEGER)},
     {FIELD(nemesis_record, awaits, AS_STRING)},
     {FIELD(nemesis_record, waits_at, AS_STRING)},
-    {0},
+    {},
 };
 static const struct field started_fields[] = {
     {FIELD(started_fault, fault, AS_FAULT)},
     {FIELD(started_fault, nemesis, AS_INTEGER)},
-    {0},
+    {},
 };
 static const struct field step_fields[] = {
     {FIELD(nemesis_step, name, AS_STRING)},
     {FIELD(nemesis_step, nemesis, AS_INTEGER)},
     {FIELD(nemesis_step, is_procedure, AS_FLAG)},
     {FIELD(nemesis_step, done, AS_FLAG)},
-    {0},
+    {},
 };
 static const struct field expectation_fields[] = {
     {FIELD(expectation_record, place, AS_STRING)},         {FIELD(expectation_record, stated, AS_INTEGER)},
     {FIELD(expectation_record, held, AS_INTEGER)},         {FIELD(expectation_record, failed, AS_INTEGER)},
-    {FIELD(expectation_record, nemesis_returns, AS_FLAG)}, {0},
+    {FIELD(expectation_record, nemesis_returns, AS_FLAG)}, {},
 };
 static const struct field failure_fields[] = {
     {FIELD(failed_expectation, expectation, AS_INTEGER)}, {FIELD(failed_expectation, text, AS_STRING)},
@@ -84,7 +84,7 @@ static const struct field fallback_fields[] = {
     {FIELD(fallback, nodes, AS_NODES)},
     {FIELD(fallback, kind, AS_INTEGER)},
     {FIELD(fallback, among, AS_NODES)},
-    {0},
+    {},
 };
 static const struct field log_fields[] = {
     {FIELD_LIST(nemesis_log, nemeses, nemeses_count, AS_OBJECT), nemesis_fields},
@@ -96,7 +96,7 @@ static const struct field log_fields[] = {
     {FIELD(nemesis_log, parts_waiting, AS_INTEGER)},
     {FIELD(nemesis_log, unused_count, AS_INTEGER)},
     {FIELD(nemesis_log, unused, AS_STRING)},
-    {0},
+    {},
 };
 const struct field nemesis_facts_fields[] = {
     {FIELD(nemesis_facts, log, AS_OBJECT), log_fields},
@@ -123,5 +123,5 @@ const struct field nemesis_facts_fields[] = {
     {FIELD(nemesis_facts, moves_leader, AS_FLAG)},
     {FIELD(nemesis_facts, target, AS_STRING)},
     {FIELD(nemesis_facts, idle_remark, AS_STRING)},
-    {0},
+    {},
 };

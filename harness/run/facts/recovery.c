@@ -16,7 +16,7 @@ static const struct field wait_fields[] = {
     {FIELD(wait, from_ns, AS_INTEGER)},
     {FIELD(wait, missing_ns, AS_INTEGER)},
     {FIELD(wait, until_ns, AS_INTEGER)},
-    {0},
+    {},
 };
 
 static const struct field node_view_fields[] = {
@@ -43,7 +43,7 @@ static const struct field node_view_fields[] = {
     {FIELD(node_view, exited_ns, AS_INTEGER)},
     {FIELD(node_view, exits, AS_INTEGER)},
     {FIELD(node_view, message, AS_STRING)},
-    {0},
+    {},
 };
 
 static const struct field health_facts_fields[] = {
@@ -52,7 +52,7 @@ static const struct field health_facts_fields[] = {
     {FIELD(health_facts, byzantine, AS_NODES)},
     {FIELD(health_facts, byzantine_leaders, AS_NODES)},
     {FIELD_ARRAY(health_facts, nodes, AS_OBJECT), node_view_fields, .by_node = true},
-    {0},
+    {},
 };
 
 static const struct field probe_context_fields[] = {
@@ -79,7 +79,7 @@ static const struct field request_wait_fields[] = {
     {FIELD(request_wait, context, AS_OBJECT), probe_context_fields},
     {FIELD(request_wait, may_fail, AS_FLAG)},
     {FIELD(request_wait, last_served_ns, AS_INTEGER)},
-    {0},
+    {},
 };
 
 static const struct field final_read_facts_fields[] = {
@@ -90,7 +90,7 @@ static const struct field final_read_facts_fields[] = {
     {FIELD(final_read_facts, unanswered, AS_INTEGER)},
     {FIELD(final_read_facts, unanswered_node, AS_NODE)},
     {FIELD(final_read_facts, unanswered_error, AS_STRING)},
-    {0},
+    {},
 };
 
 static const struct field digest_view_fields[] = {
@@ -100,7 +100,7 @@ static const struct field digest_view_fields[] = {
     {FIELD(digest_view, hash, AS_INTEGER)},
     {FIELD(digest_view, version, AS_STRING)},
     {FIELD(digest_view, text, AS_STRING)},
-    {0},
+    {},
 };
 
 static const struct field member_facts_fields[] = {
@@ -123,7 +123,7 @@ static const struct field member_facts_fields[] = {
     {FIELD(member_facts, open, AS_FLAG)},
     {FIELD(member_facts, asking, AS_FLAG)},
     {FIELD(member_facts, state_text, AS_STRING)},
-    {0},
+    {},
 };
 
 const struct field recovery_facts_fields[] = {
@@ -147,5 +147,5 @@ const struct field recovery_facts_fields[] = {
     {FIELD(recovery_facts, digest_wait, AS_OBJECT), wait_fields},
     {FIELD_ARRAY(recovery_facts, digests, AS_OBJECT), digest_view_fields, .by_node = true},
     {FIELD_LIST(recovery_facts, other_waits, other_waits_count, AS_OBJECT), wait_fields},
-    {0},
+    {},
 };

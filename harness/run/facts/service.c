@@ -30,7 +30,7 @@ void collect_tries(struct facts *f) {
         current[s->requests[i].op] = i + 1;
     }
 
-    struct request_try *tries = NULL;
+    struct request_try *tries = nullptr;
     size_t count = 0, capacity = 0;
     ARRAY_ROOM(tries, count, capacity);
     for (const struct try_record *t = h->tries; t < h->tries + h->tries_count; t++) {

@@ -12,14 +12,14 @@ static const struct field request_fields[] = {
     {FIELD(request, ok, AS_FLAG)},
     {FIELD(request, endpoint, AS_INTEGER), .below = ENDPOINTS_MAX},
     {FIELD(request, group, AS_INTEGER)},
-    {0},
+    {},
 };
 static const struct field try_fields[] = {
     {FIELD(request_try, start_ns, AS_INTEGER)},
     {FIELD(request_try, end_ns, AS_INTEGER)},
     {FIELD(request_try, request, AS_INTEGER)},
     {FIELD(request_try, node, AS_NODE)},
-    {0},
+    {},
 };
 static const struct field role_fields[] = {
     {FIELD(role_span, from_ns, AS_INTEGER)},
@@ -27,14 +27,14 @@ static const struct field role_fields[] = {
     {FIELD(role_span, term, AS_INTEGER)},
     {FIELD(role_span, node, AS_NODE)},
     {FIELD(role_span, role, AS_INTEGER), .below = ROLE_DOWN + 1},
-    {0},
+    {},
 };
 static const struct field message_fields[] = {
     {FIELD(message_counts, clients, AS_INTEGER)},
     {FIELD(message_counts, servers, AS_INTEGER)},
     {FIELD(message_counts, peers, AS_INTEGER)},
     {FIELD(message_counts, peer_bytes, AS_INTEGER)},
-    {0},
+    {},
 };
 static const struct field regions_fields[] = {
     {FIELD(regions, count, AS_INTEGER), .below = REGIONS_MAX + 1},
@@ -43,23 +43,23 @@ static const struct field regions_fields[] = {
     {FIELD_ARRAY(regions, clients, AS_INTEGER)},
     {FIELD(regions, weighted, AS_FLAG)},
     {FIELD_MATRIX(regions, one_way_ns, AS_INTEGER)},
-    {0},
+    {},
 };
 static const struct field surge_fields[] = {
     {FIELD(surge, from_ns, AS_INTEGER)},
     {FIELD(surge, to_ns, AS_INTEGER)},
     {FIELD(surge, factor, AS_REAL)},
-    {0},
+    {},
 };
 static const struct field surges_fields[] = {
     {FIELD_ARRAY(surges, items, AS_OBJECT), surge_fields},
     {FIELD(surges, count, AS_INTEGER), .below = SURGES_MAX + 1},
-    {0},
+    {},
 };
 static const struct field duty_fields[] = {
     {FIELD(duty, is_declared, AS_FLAG)},
     {FIELD(duty, nodes, AS_NODES)},
-    {0},
+    {},
 };
 static const struct field group_fields[] = {
     {FIELD(shape_group, name, AS_TEXT)},
@@ -69,13 +69,13 @@ static const struct field group_fields[] = {
     {FIELD(shape_group, required, AS_NODES)},
     {FIELD(shape_group, leaders, AS_INTEGER), .below = LEADERS_ANY + 1},
     {FIELD_ARRAY(shape_group, duties, AS_OBJECT), duty_fields},
-    {0},
+    {},
 };
 static const struct field compared_fields[] = {
     {FIELD(compared_nodes, status, AS_NODES)},
     {FIELD(compared_nodes, indices, AS_NODES)},
     {FIELD(compared_nodes, digest, AS_NODES)},
-    {0},
+    {},
 };
 static const struct field shape_fields[] = {
     {FIELD_ARRAY(shape, groups, AS_OBJECT), group_fields},
@@ -84,7 +84,7 @@ static const struct field shape_fields[] = {
     {FIELD_ARRAY(shape, compared, AS_OBJECT), compared_fields},
     {FIELD(shape, guesses_groups, AS_FLAG)},
     {FIELD(shape, guesses_shards, AS_FLAG)},
-    {0},
+    {},
 };
 static const struct field pattern_fields[] = {
     {FIELD(service_pattern, serving, AS_NODES)},
@@ -93,7 +93,7 @@ static const struct field pattern_fields[] = {
     {FIELD(service_pattern, took_turns, AS_FLAG)},
     {FIELD(service_pattern, shared_key, AS_FLAG)},
     {FIELD(service_pattern, turned_away, AS_NODES)},
-    {0},
+    {},
 };
 static const struct field evidence_fields[] = {
     {FIELD(shape_evidence, slots, AS_NODES), .below = 1u << MEMBERS_MAX},
@@ -112,7 +112,7 @@ static const struct field evidence_fields[] = {
     {FIELD_ARRAY(shape_evidence, kinds, AS_NODES), .by_node = true},
     {FIELD_ARRAY(shape_evidence, named, AS_NODES), .by_node = true},
     {FIELD_ARRAY(shape_evidence, patterns, AS_OBJECT), pattern_fields},
-    {0},
+    {},
 };
 const struct field service_facts_fields[] = {
     {FIELD_LIST(service_facts, requests, requests_count, AS_OBJECT), request_fields, .packed = true},
@@ -139,5 +139,5 @@ const struct field service_facts_fields[] = {
     {FIELD(service_facts, pinned, AS_FLAG)},
     {FIELD(service_facts, regions, AS_OBJECT), regions_fields},
     {FIELD(service_facts, surges, AS_OBJECT), surges_fields},
-    {0},
+    {},
 };

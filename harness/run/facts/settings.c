@@ -15,25 +15,25 @@ static bool in_simulator(const struct runner *r) {
 
 static const char *why_time_rounded(const struct runner *r, uint64_t ns) {
     bool rounded = !in_simulator(r) && ns < ROUNDING_HARMLESS_NS && ns % NS_PER_MS != 0;
-    return rounded ? "a node process rounds times up to whole milliseconds" : NULL;
+    return rounded ? "a node process rounds times up to whole milliseconds" : nullptr;
 }
 
 static const char *why_timeout_changed(const struct runner *r, uint64_t ns, const char *reason_of_file) {
     if (r->target->takes_settings) return why_time_rounded(r, ns);
     if (!r->target->takes_timeouts) return own_configuration;
-    return *reason_of_file ? reason_of_file : NULL;
+    return *reason_of_file ? reason_of_file : nullptr;
 }
 
 static const char *why_read_mode_ignored(const struct target *t, enum read_mode mode) {
-    if (t->promises.session_order) return mode == READ_LOCAL ? NULL : "the target's setting makes reads local";
-    return t->read_modes >> mode & 1 ? NULL : "the protocol has no such reads, and reads through its log";
+    if (t->promises.session_order) return mode == READ_LOCAL ? nullptr : "the target's setting makes reads local";
+    return t->read_modes >> mode & 1 ? nullptr : "the protocol has no such reads, and reads through its log";
 }
 
 static const char *why_snapshot_entries_capped(const struct world_config *w, bool simulator) {
     static_assert(REPLICA_SNAPSHOT_ENTRIES_MAX == 16384, "the message names the limit");
     if (simulator && w->log_entries && w->snapshot_entries > w->log_entries / 4)
         return "it can be at most a quarter of log_entries";
-    return w->snapshot_entries > REPLICA_SNAPSHOT_ENTRIES_MAX ? "it can be at most 16384" : NULL;
+    return w->snapshot_entries > REPLICA_SNAPSHOT_ENTRIES_MAX ? "it can be at most 16384" : nullptr;
 }
 
 static bool has_peers(const struct history *h) { /* the role of the nodes of a leaderless protocol */
@@ -45,20 +45,20 @@ static bool has_peers(const struct history *h) { /* the role of the nodes of a l
 /* The next two functions return NULL if the setting is applied. */
 static const char *why_out_of_scope(const struct runner *r, enum setting_scope scope) {
     bool simulator = in_simulator(r);
-    const char *only_simulator = simulator ? NULL : "only for bundled protocols in the simulator";
+    const char *only_simulator = simulator ? nullptr : "only for bundled protocols in the simulator";
     switch (scope) {
-    case SCOPE_BUNDLED: return r->target->takes_settings ? NULL : own_configuration;
+    case SCOPE_BUNDLED: return r->target->takes_settings ? nullptr : own_configuration;
     case SCOPE_SIMULATOR: return only_simulator;
-    case SCOPE_COSTS: return world_has_costs(&r->scenario->world) ? only_simulator : NULL;
+    case SCOPE_COSTS: return world_has_costs(&r->scenario->world) ? only_simulator : nullptr;
     case SCOPE_FUSE:
         if (simulator) return "the simulator of the bundled protocols has its own disks";
-        return r->world->capabilities & FAULT_WHOLE_DISKS ? NULL : "it needs FUSE; see `harrow doctor`";
-    case SCOPE_KERNEL: return simulator || r->world->real_time ? "only for real processes in simulated time" : NULL;
-    case SCOPE_NODE_PROGRAMS: return r->target->maelstrom_workloads ? NULL : "only for node programs";
+        return r->world->capabilities & FAULT_WHOLE_DISKS ? nullptr : "it needs FUSE; see `harrow doctor`";
+    case SCOPE_KERNEL: return simulator || r->world->real_time ? "only for real processes in simulated time" : nullptr;
+    case SCOPE_NODE_PROGRAMS: return r->target->maelstrom_workloads ? nullptr : "only for node programs";
     case SCOPE_EVERYWHERE:
     case SCOPE_VARIES: break;
     }
-    return NULL;
+    return nullptr;
 }
 
 static const char *why_not_applied(const struct runner *r, enum setting_id id,
@@ -69,29 +69,29 @@ static const char *why_not_applied(const struct runner *r, enum setting_id id,
     const char *out_of_scope = why_out_of_scope(r, script_settings[id].scope);
     const char *no_latency = in_simulator(r) && w->latency_ns == 0 && w->regions.count == 0
                                  ? "the simulator needs a latency above 0, and uses its default network"
-                                 : NULL;
+                                 : nullptr;
     if (out_of_scope) return out_of_scope;
     switch (id) {
-    case SETTING_TIME: return r->time_ns == s->time_ns ? NULL : "--time replaces it";
-    case SETTING_EARLY_STOP: return s->early_stop && !t->file ? "only for target files" : NULL;
+    case SETTING_TIME: return r->time_ns == s->time_ns ? nullptr : "--time replaces it";
+    case SETTING_EARLY_STOP: return s->early_stop && !t->file ? "only for target files" : nullptr;
     case SETTING_READS: return why_read_mode_ignored(t, w->reads);
     case SETTING_LEADER:
-        if (!s->leader_nodes || t->transfers) return NULL;
+        if (!s->leader_nodes || t->transfers) return nullptr;
         if (t->third_party) return "the target file has no transfer";
         return has_peers(r->history) ? "the protocol has no leader" : "the protocol cannot transfer leadership";
-    case SETTING_SYNC: return r->world->real_time ? why_out_of_scope(r, SCOPE_FUSE) : NULL;
+    case SETTING_SYNC: return r->world->real_time ? why_out_of_scope(r, SCOPE_FUSE) : nullptr;
     case SETTING_ELECTION_TIMEOUT: return why_timeout_changed(r, w->election_timeout_ns, changed->election_timeout);
     case SETTING_HEARTBEAT: return why_timeout_changed(r, w->heartbeat_ns, changed->heartbeat);
     case SETTING_SNAPSHOT_ENTRIES: return why_snapshot_entries_capped(w, in_simulator(r));
     case SETTING_TRY_TIMEOUT:
-        return t->retries ? NULL : "a client of a third-party system waits for its node until the timeout";
+        return t->retries ? nullptr : "a client of a third-party system waits for its node until the timeout";
     case SETTING_TRACEPARENT:
-        return !t->third_party && w->traceparent ? "clients of the bundled protocols do not use HTTP" : NULL;
+        return !t->third_party && w->traceparent ? "clients of the bundled protocols do not use HTTP" : nullptr;
     case SETTING_LATENCY: return w->regions.count ? "the regions have their own latencies" : no_latency;
-    case SETTING_JITTER: return w->jitter_ns ? no_latency : NULL;
+    case SETTING_JITTER: return w->jitter_ns ? no_latency : nullptr;
     default: assert(script_settings[id].scope != SCOPE_VARIES);
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool is_set_by_name(const struct run_options *o, enum setting_id id) {
@@ -104,18 +104,18 @@ static bool is_set_by_name(const struct run_options *o, enum setting_id id) {
 static struct script *load_without_sets(const struct runner *r) {
     struct run_options plain = *r->options;
     plain.sets_count = 0;
-    return r->options->sets_count && !r->scenario->drawn ? run_load_script(&plain, NULL) : NULL;
+    return r->options->sets_count && !r->scenario->drawn ? run_load_script(&plain, nullptr) : nullptr;
 }
 
 static void collect_unapplied(const struct runner *r, const struct third_party_changed_timeouts *changed,
                               struct facts *f) {
     struct settings_facts *s = &f->setup.settings;
-    struct script *plain = NULL;
+    struct script *plain = nullptr;
     s->unapplied = arena_alloc(&f->arena, (SETTINGS_COUNT + 1) * sizeof *s->unapplied);
     for (enum setting_id id = 0; id < SETTINGS_COUNT; id++) {
         /* --time normally replaces the scenario's time, so that is reported only if --set time was also given. */
         bool given = r->scenario->settings[id] && (id != SETTING_TIME || is_set_by_name(r->options, id));
-        const char *why = given ? why_not_applied(r, id, changed) : NULL;
+        const char *why = given ? why_not_applied(r, id, changed) : nullptr;
         if (!why) continue;
         if (s->unapplied_count == 0) plain = load_without_sets(r);
         bool differs = plain && script_scenario(plain)->settings[id] != r->scenario->settings[id];
@@ -146,7 +146,7 @@ void collect_settings(const struct runner *r, struct facts *f) {
         .message_bytes = w->message_bytes,
     };
 
-    struct third_party_changed_timeouts changed = {0};
+    struct third_party_changed_timeouts changed = {};
     struct error e;
     if (r->target->takes_timeouts && w->timeouts_given &&
         third_party_changed_timeouts(r->target->file, r->target->spec, w->election_timeout_ns, w->heartbeat_ns,

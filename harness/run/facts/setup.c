@@ -31,15 +31,15 @@ void collect_scenario(const struct scenario *s, const struct target *t, struct f
         .known = third_party_known_causes(t->file),
         .stale_reads = p->stale_reads,
         .session_order = p->session_order,
-        .transactions = *p->transactions ? p->transactions : NULL,
+        .transactions = *p->transactions ? p->transactions : nullptr,
         .reads_weakened = p->stale_reads && !usual->stale_reads,
         .transactions_weakened = strcmp(p->transactions, usual->transactions) != 0,
-        .owes_only_promises = json_object_get(s->generated, "scenario") != NULL,
+        .owes_only_promises = json_object_get(s->generated, "scenario") != nullptr,
     };
 }
 
 static const char *describe_hosts(const struct world_caveats *c, struct facts *f) {
-    struct buffer text = {0};
+    struct buffer text = {};
     for (size_t i = 0; i < json_array_size(c->hosts); i++) {
         const json_t *host = json_array_get(c->hosts, i), *nodes = json_object_get(host, "nodes");
         const char *name = json_string_at(host, "name");
@@ -84,7 +84,7 @@ static void collect_findings(struct facts *f) {
     json_t *findings = findings_json(f->history);
     for (enum finding_kind kind = 0; kind < FINDING_KINDS; kind++) {
         const json_t *first = findings_first(findings, kind);
-        struct buffer text = {0};
+        struct buffer text = {};
         if (!first) continue;
         finding_describe(first, &text);
         f->setup.findings[kind] =
@@ -122,7 +122,7 @@ static void collect_store_limits(const struct runner *r, struct facts *f) {
     if (w->store.value_bytes) f->setup.list_elements_max = w->store.value_bytes / 8;
 
     uint32_t reached = r->world->ops->limits_reached(r->world), lowered = 0;
-    struct buffer text = {0};
+    struct buffer text = {};
     for (uint32_t limit = 0; limit < KV_LIMITS; limit++) {
         const struct setting_row *row = &script_settings[settings_of_limits[limit]];
         if (!(reached >> limit & 1) || setting_is_default(row, w)) continue;
@@ -130,7 +130,7 @@ static void collect_store_limits(const struct runner *r, struct facts *f) {
         lowered |= 1u << limit;
     }
     f->setup.store = (struct store_facts){
-        .limits_reached = lowered ? keep_text(f, &text) : NULL,
+        .limits_reached = lowered ? keep_text(f, &text) : nullptr,
         .refused = lowered & (1u << KV_LIMIT_LEASES | 1u << KV_LIMIT_VALUE_BYTES | 1u << KV_LIMIT_QUOTA_BYTES),
         .expired_sessions = lowered & (1u << KV_LIMIT_SESSIONS | 1u << KV_LIMIT_RESULT_BYTES),
         .compacted = reached & (1u << KV_LIMIT_CHANGES | 1u << KV_LIMIT_CHANGE_BYTES),
@@ -147,7 +147,7 @@ void collect_setup(const struct runner *r, struct facts *f) {
                                             : r->failed_fast_ns,
         .serves_without_faults = r->options->revealed.served != 0,
         .early_faults = r->scenario->world.early_faults,
-        .shortage = *r->shortage ? r->shortage : NULL,
+        .shortage = *r->shortage ? r->shortage : nullptr,
         .machine = {.real_time = r->world->real_time,
                     .late_windows = c->late_windows,
                     .late_worst_ns = c->late_worst_ns,
@@ -156,7 +156,7 @@ void collect_setup(const struct runner *r, struct facts *f) {
                     .lost_output = c->lost_output,
                     .late_pod = c->late_pod,
                     .late_pod_ns = c->late_pod_ns,
-                    .hosts = c->hosts ? describe_hosts(c, f) : NULL,
+                    .hosts = c->hosts ? describe_hosts(c, f) : nullptr,
                     .host_problem = c->host_problem},
         .mistake = {m->text, m->last_lines, m->certain},
         .early = r->seen.early,

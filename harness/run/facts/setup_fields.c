@@ -4,7 +4,7 @@
 static const struct field percentile_fields[] = {
     {FIELD(latency_limit, percent, AS_REAL)},
     {FIELD(latency_limit, ns, AS_INTEGER)},
-    {0},
+    {},
 };
 static const struct field service_check_fields[] = {
     {FIELD(service_check, optional, AS_FLAG)},
@@ -26,7 +26,7 @@ static const struct field service_check_fields[] = {
     {FIELD(service_check, when, AS_INTEGER), .below = WHEN_COUNT},
     {FIELD_ARRAY(service_check, percentiles, AS_OBJECT), percentile_fields},
     {FIELD(service_check, percentiles_count, AS_INTEGER), .below = LATENCY_LIMITS_MAX + 1},
-    {0},
+    {},
 };
 static const struct field check_fields[] = {
     {FIELD(scenario_check, name, AS_STRING)},
@@ -36,17 +36,17 @@ static const struct field check_fields[] = {
     {FIELD(scenario_check, lua_index, AS_INTEGER)},
     {FIELD(scenario_check, kind, AS_INTEGER), .below = CHECK_SERVICE + 1},
     {FIELD(scenario_check, service, AS_OBJECT), service_check_fields},
-    {0},
+    {},
 };
 static const struct field known_cause_fields[] = {
     {FIELD(known_cause, name, AS_STRING)},
     {FIELD(known_cause, text, AS_STRING)},
     {FIELD(known_cause, nodes, AS_INTEGER)},
-    {0},
+    {},
 };
 static const struct field known_fields[] = {
     {FIELD_LIST(known_causes, items, count, AS_OBJECT), known_cause_fields},
-    {0},
+    {},
 };
 static const struct field target_fields[] = {
     {FIELD(target_facts, name, AS_STRING)},
@@ -63,14 +63,14 @@ static const struct field target_fields[] = {
     {FIELD(target_facts, reads_weakened, AS_FLAG)},
     {FIELD(target_facts, transactions_weakened, AS_FLAG)},
     {FIELD(target_facts, owes_only_promises, AS_FLAG)},
-    {0},
+    {},
 };
 static const struct field unapplied_fields[] = {
     {FIELD(unapplied_setting, name, AS_STRING)},
     {FIELD(unapplied_setting, why, AS_STRING)},
     {FIELD(unapplied_setting, asked, AS_FLAG)},
     {FIELD(unapplied_setting, of_target, AS_FLAG)},
-    {0},
+    {},
 };
 static const struct field settings_fields[] = {
     {FIELD(settings_facts, error, AS_STRING)},
@@ -83,7 +83,7 @@ static const struct field settings_fields[] = {
     {FIELD(settings_facts, bandwidth, AS_INTEGER)},
     {FIELD(settings_facts, message_bytes, AS_INTEGER)},
     {FIELD_LIST(settings_facts, unapplied, unapplied_count, AS_OBJECT), unapplied_fields},
-    {0},
+    {},
 };
 static const struct field machine_fields[] = {
     {FIELD(machine_facts, real_time, AS_FLAG)},
@@ -96,36 +96,36 @@ static const struct field machine_fields[] = {
     {FIELD(machine_facts, late_pod, AS_STRING)},
     {FIELD(machine_facts, late_pod_ns, AS_INTEGER)},
     {FIELD(machine_facts, host_problem, AS_STRING)},
-    {0},
+    {},
 };
 static const struct field finding_fields[] = {
     {FIELD(first_finding, text, AS_STRING)},
     {FIELD(first_finding, time_ns, AS_INTEGER)},
-    {0},
+    {},
 };
 static const struct field failed_calls_fields[] = {
     {FIELD(failed_calls, call, AS_STRING)},        {FIELD(failed_calls, program, AS_STRING)},
     {FIELD(failed_calls, first_ns, AS_INTEGER)},   {FIELD(failed_calls, last_ns, AS_INTEGER)},
     {FIELD(failed_calls, error, AS_INTEGER)},      {FIELD(failed_calls, node, AS_NODE)},
-    {FIELD(failed_calls, ended_process, AS_FLAG)}, {0},
+    {FIELD(failed_calls, ended_process, AS_FLAG)}, {},
 };
 static const struct field mistake_fields[] = {
     {FIELD(mistake_facts, text, AS_STRING)},
     {FIELD(mistake_facts, last_lines, AS_STRING)},
     {FIELD(mistake_facts, certain, AS_FLAG)},
-    {0},
+    {},
 };
 static const struct field early_fields[] = {
     {FIELD(early_violation, detail, AS_STRING)},    {FIELD(early_violation, anomaly, AS_STRING)},
     {FIELD(early_violation, cause, AS_STRING)},     {FIELD(early_violation, check, AS_INTEGER)},
-    {FIELD(early_violation, found_ns, AS_INTEGER)}, {0},
+    {FIELD(early_violation, found_ns, AS_INTEGER)}, {},
 };
 static const struct field store_fields[] = {
     {FIELD(store_facts, limits_reached, AS_STRING)},
     {FIELD(store_facts, refused, AS_FLAG)},
     {FIELD(store_facts, expired_sessions, AS_FLAG)},
     {FIELD(store_facts, compacted, AS_FLAG)},
-    {0},
+    {},
 };
 const struct field setup_facts_fields[] = {
     {FIELD(setup_facts, time_ns, AS_INTEGER)},
@@ -147,5 +147,5 @@ const struct field setup_facts_fields[] = {
     {FIELD(setup_facts, mistake, AS_OBJECT), mistake_fields},
     {FIELD(setup_facts, store, AS_OBJECT), store_fields},
     {FIELD(setup_facts, early, AS_OBJECT), early_fields},
-    {0},
+    {},
 };

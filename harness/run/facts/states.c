@@ -33,7 +33,7 @@ static const struct field state_fields[] = {
     {FIELD(node_state, voters, AS_INTEGER)},
     {FIELD(node_state, is_logged, AS_FLAG)},
     {FIELD(node_state, is_repeated, AS_FLAG)},
-    {0},
+    {},
 };
 static const struct field peer_fields[] = {
     {FIELD(peer_progress, match, AS_INTEGER)},
@@ -41,7 +41,7 @@ static const struct field peer_fields[] = {
     {FIELD(peer_progress, node, AS_NODE), .below = NODES_MAX},
     {FIELD(peer_progress, has_match, AS_FLAG)},
     {FIELD(peer_progress, has_next, AS_FLAG)},
-    {0},
+    {},
 };
 static const struct field reported_fields[] = {
     {FIELD_LIST(node_states, list, count, AS_OBJECT), state_fields, .packed = true},
@@ -51,10 +51,10 @@ static const struct field reported_fields[] = {
     {FIELD(node_states, unread_lines, AS_INTEGER)},
     {FIELD(node_states, first_unread, AS_TEXT)},
     {FIELD(node_states, ignored, AS_TEXT)},
-    {0},
+    {},
 };
 const struct field state_facts_fields[] = {
     {FIELD(state_facts, reported, AS_OBJECT), reported_fields},
     {FIELD(state_facts, rules, AS_INTEGER)},
-    {0},
+    {},
 };

@@ -27,13 +27,13 @@ static const struct field scope_fields[] = {
     {FIELD(fault_scope, crashes, AS_FLAG)},
     {FIELD(fault_scope, kind, AS_INTEGER), .below = FAULT_KINDS},
     {FIELD(fault_scope, filters, AS_FLAG)},
-    {0},
+    {},
 };
 static const struct field lateness_fields[] = {
     {FIELD_LIST(lateness, start_ns, count, AS_INTEGER)},
     {FIELD(lateness, cause, AS_STRING)},
     {FIELD(lateness, cure, AS_STRING)},
-    {0},
+    {},
 };
 static const struct field service_fields[] = {
     {FIELD(service, name, AS_TEXT)},         {FIELD(service, nodes, AS_NODES)},
@@ -48,7 +48,7 @@ static const struct field service_fields[] = {
 static const struct field application_fields[] = {
     {FIELD_ARRAY(services, list, AS_OBJECT), service_fields},
     {FIELD(services, count, AS_INTEGER), .below = MEMBERS_MAX + 1},
-    {0},
+    {},
 };
 const struct field facts_fields[] = {
     {FIELD_PER_FAULT(facts, scopes, AS_OBJECT), scope_fields},
@@ -66,7 +66,7 @@ const struct field facts_fields[] = {
     {FIELD(facts, exits, AS_OBJECT), exit_facts_fields},
     {FIELD(facts, states, AS_OBJECT), state_facts_fields},
     {FIELD(facts, recovery, AS_OBJECT), recovery_facts_fields},
-    {0},
+    {},
 };
 
 static json_t *history_size(const struct history *h) {
@@ -121,7 +121,7 @@ static const char *wrong_reference(const struct facts *f) {
     }
     for (size_t i = 0; i < f->setup.settings.unapplied_count; i++)
         if (!f->setup.settings.unapplied[i].why) return "unapplied";
-    return f->nodes == 0 || f->endpoints < f->nodes ? "nodes" : NULL;
+    return f->nodes == 0 || f->endpoints < f->nodes ? "nodes" : nullptr;
 }
 
 /* Gives ids to the causes that 0.6.0 has stored, and to those that its target file called known. */
@@ -166,7 +166,7 @@ int facts_load(const char *path, struct history *h, struct facts *f, struct erro
     *f = (struct facts){.history = h};
     gzFile file = gzopen(path, "rbe");
     if (!file) return error_set(e, "cannot read %s: %s", path, strerror(errno));
-    json_t *root = json_load_callback(read_part, file, 0, NULL);
+    json_t *root = json_load_callback(read_part, file, 0, nullptr);
     int status;
     gzerror(file, &status);
     gzclose(file);

@@ -21,14 +21,14 @@ static const struct field execution_fields[] = {
     {FIELD(test_execution, unreadable, AS_INTERNED)},
     {FIELD(test_execution, output, AS_INTERNED)},
     {FIELD(test_execution, skipped, AS_STRING)},
-    {0},
+    {},
 };
 static const struct field failure_fields[] = {
     {FIELD(test_failure, execution, AS_INTEGER)},
     {FIELD(test_failure, test, AS_INTERNED)},
     {FIELD(test_failure, message, AS_INTERNED)},
     {FIELD(test_failure, kind, AS_INTEGER), .below = TEST_REPORT_UNREADABLE + 1},
-    {0},
+    {},
 };
 static const struct field events_fields[] = {
     {FIELD_LIST(test_events, list, count, AS_OBJECT), execution_fields},
@@ -44,12 +44,12 @@ static const struct field events_fields[] = {
     {FIELD(test_events, finally_skipped, AS_INTEGER)},
     {FIELD(test_events, failed_before, AS_FLAG)},
     {FIELD(test_events, finished, AS_FLAG)},
-    {0},
+    {},
 };
 const struct field test_facts_fields[] = {
     {FIELD(test_facts, is_workload, AS_FLAG)},
     {FIELD(test_facts, events, AS_OBJECT), events_fields},
-    {0},
+    {},
 };
 
 static int order_requests(const void *a, const void *b) {

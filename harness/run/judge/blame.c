@@ -56,7 +56,7 @@ static struct duration_setting find_overlong_delay(const struct facts *f) {
             return (struct duration_setting){"a delay", shown_ns, .since_ns = fault->start_ns,
                                              .is_queue = f->scopes[i].queues};
     }
-    return (struct duration_setting){0};
+    return (struct duration_setting){};
 }
 
 /* Finds a duration that is too long for any cluster to recover. */
@@ -130,7 +130,7 @@ static void blame_slowness(const struct facts *f, struct check_list *c) {
 
 /* Counts the operations with this kind of error, and finds the first of them. */
 static uint32_t count_errors(const struct history *h, enum error_kind kind, uint32_t *first) {
-    const uint8_t *found = h->count ? memchr(h->error_kind, (int)kind, h->count) : NULL;
+    const uint8_t *found = h->count ? memchr(h->error_kind, (int)kind, h->count) : nullptr;
     uint32_t count = 0;
     *first = found ? (uint32_t)(found - h->error_kind) : h->count;
     for (uint32_t op = *first; op < h->count; op++) count += h->error_kind[op] == kind;
@@ -260,7 +260,7 @@ static bool failed_before(struct judge j, const struct listed_check *k, uint64_t
     if (k->source->kind == CHECK_SERVICE) return violation_ended_before(k, time_ns);
     if (has_ended_before(j.facts->history, time_ns)) return true;
 
-    struct arena a = {0};
+    struct arena a = {};
     struct history early = history_before(j.facts->history, time_ns, &a);
     struct facts then = *j.facts;
     then.history = &early;
@@ -282,8 +282,8 @@ static void insert_simulator_check(struct check_list *c, const char *finding, co
 static const struct node_exit *exit_during_delay(const struct facts *f) {
     for (const struct node_exit *x = f->exits.exits; x && x < f->exits.exits + f->exits.exits_count; x++)
         if (!exit_excuse(f, x))
-            return x->subject != SUBJECT_MEMORY && lateness_between(&f->late, x->time_ns, x->time_ns + 1) ? x : NULL;
-    return NULL;
+            return x->subject != SUBJECT_MEMORY && lateness_between(&f->late, x->time_ns, x->time_ns + 1) ? x : nullptr;
+    return nullptr;
 }
 
 /* Makes the verdict unknown after a wrong answer, such an exit or a standstill. Only earlier violations count. */
@@ -291,7 +291,7 @@ static void blame_simulator(const struct judge *j, struct check_list *c) {
     const struct setup_facts *s = &j->facts->setup;
     const char *wrong = s->findings[FINDING_WRONG_ANSWER].text, *delay = s->findings[FINDING_DELAYED].text;
     const char *standstill = s->findings[FINDING_STANDSTILL].text;
-    const struct node_exit *x = delay && !wrong ? exit_during_delay(j->facts) : NULL;
+    const struct node_exit *x = delay && !wrong ? exit_during_delay(j->facts) : nullptr;
     uint64_t wrong_ns = x ? x->time_ns : s->findings[FINDING_WRONG_ANSWER].time_ns;
     for (struct listed_check *k = c->items; (wrong || x) && k < c->items + c->count; k++)
         if (k->result.verdict == VERDICT_INVALID && !failed_before(*j, k, wrong_ns))
@@ -318,7 +318,7 @@ static void consider_crash(const struct facts *f, uint8_t node, uint64_t time_ns
  * violations are other ones, and remain. So do wrong values, which no crash may cause. */
 static void blame_unsupported_call(const struct facts *f, struct check_list *c) {
     const struct exit_facts *x = &f->exits;
-    struct limit_crash first = {0};
+    struct limit_crash first = {};
     for (size_t i = 0; i < x->exits_count; i++)
         consider_crash(f, x->exits[i].node, x->exits[i].time_ns, &x->exits[i].place, &first);
     for (size_t i = 0; i < x->failures_count; i++)

@@ -51,7 +51,7 @@ static struct check_result describe_crash(const struct facts *f, const struct cl
     format_cause(out.place, sizeof out.place, "%s", cause);
     format_crash(out.crash, out.name, CAUSE_CLIENT_CRASH, cause);
 
-    struct buffer text = {0};
+    struct buffer text = {};
     if (x->place.stack)
         buffer_printf(&text, "%s\n", x->place.stack);
     else if (x->crash_signal && f->setup.machine.real_time)
@@ -89,7 +89,7 @@ struct check_result client_programs_check(const struct facts *f) {
     if (!all->count) return NOTHING_TO_REPORT;
 
     struct disturbances disturbances = disturbances_of(f, NODE_NONE);
-    const struct client_incident *crash = NULL, *hang = NULL;
+    const struct client_incident *crash = nullptr, *hang = nullptr;
     size_t crashes = 0, hangs = 0, exits = 0, timeouts = 0;
     enum hang worst = HANG_NONE;
     for (const struct client_incident *x = all->list; x < all->list + all->count; x++) {

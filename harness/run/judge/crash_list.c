@@ -34,7 +34,7 @@ static void add(struct crash_list *l, const struct failure_place *place, uint8_t
 
 static struct crash_list find_crashes(const struct facts *f) {
     const struct exit_facts *e = &f->exits;
-    struct crash_list l = {0};
+    struct crash_list l = {};
     size_t failures = e->looks_inside ? e->failures_count : 0;
     for (size_t i = 0, k = 0; i < e->exits_count || k < failures;) {
         if (k < failures && (i == e->exits_count || e->failures[k].time_ns <= e->exits[i].time_ns)) {

@@ -114,18 +114,18 @@ static bool is_cause(const struct facts *f, const struct delivery *d, struct inc
 
 /* Returns the name of the fault that delivered the latest cause, or NULL. */
 static const char *find_cause(const struct facts *f, struct incident x) {
-    const struct delivery *latest = NULL;
+    const struct delivery *latest = nullptr;
     for (size_t i = 0; i < f->exits.deliveries_count && x.subject != SUBJECT_MEMORY; i++) {
         const struct delivery *d = &f->exits.deliveries[i];
         if (is_cause(f, d, x) && (!latest || d->first_ns >= latest->first_ns)) latest = d;
     }
-    return latest ? history_text(f->history, f->history->faults[latest->fault].name) : NULL;
+    return latest ? history_text(f->history, f->history->faults[latest->fault].name) : nullptr;
 }
 
 /* Returns the name of what had just disturbed the program, or a node that it uses; or NULL. */
 static const char *find_disturbance(const struct facts *f, struct incident x) {
     struct disturbances all = disturbances_of(f, x.node);
-    const char *name = NULL;
+    const char *name = nullptr;
     for (const struct disturbance *d = all.list; d < all.list + all.count && d->start_ns < x.time_ns; d++)
         if (!d->is_task && (x.time_ns <= d->end_ns || x.time_ns - d->end_ns <= NOTICE_NS)) name = d->name;
     free(all.list);
@@ -145,21 +145,21 @@ static const char *find_disturbance(const struct facts *f, struct incident x) {
 static const char *excuse(const struct facts *f, struct incident x) {
     if (unsupported_call_before(f, x.node, x.time_ns, x.place)) return UNSUPPORTED_CALL_EXCUSE;
     if (x.place->is_expected && (x.of_child || x.subject != SUBJECT_MEMORY)) return "may_crash";
-    if (x.subject == SUBJECT_MEMORY) return NULL;
+    if (x.subject == SUBJECT_MEMORY) return nullptr;
 
     const char *cause = find_cause(f, x);
     if (cause || x.subject == SUBJECT_RUNTIME || x.form == BAD_LINE) return cause;
 
     bool is_client = x.node == NODE_NONE;
-    const struct service *service = is_client ? NULL : service_of_node(&f->application, x.node);
+    const struct service *service = is_client ? nullptr : service_of_node(&f->application, x.node);
     if (x.phase.leaving) return "its removal";
     if (x.phase.stopping) return "SIGTERM";
     if (service ? service->may_exit : !is_client && f->exits.may_exit) return "may_exit";
 
-    if (x.form == DEAD_THREAD || (!is_client && !(service && service->restarts))) return NULL;
+    if (x.form == DEAD_THREAD || (!is_client && !(service && service->restarts))) return nullptr;
     if (x.form == PLAIN_EXIT || x.phase.starting || x.phase.unproven) return "its restart policy";
     if (x.place->is_network_error) return "a network error";
-    return x.form == FATAL_EXIT ? find_disturbance(f, x) : NULL;
+    return x.form == FATAL_EXIT ? find_disturbance(f, x) : nullptr;
 }
 
 static bool may_exit_joining(const struct facts *f, const struct node_exit *x) {
@@ -198,7 +198,7 @@ static bool ends_process(const struct facts *f, const struct node_failure *x) {
 /* Some systems assert that their disk never fails. Any other assertion is about the system's own state, which must
  * survive all faults. */
 const char *failure_excuse(const struct facts *f, const struct node_failure *x) {
-    if (x->kind == FAILURE_ASSERTION && x->subject != SUBJECT_IO) return NULL;
+    if (x->kind == FAILURE_ASSERTION && x->subject != SUBJECT_IO) return nullptr;
     enum incident_form form = x->kind != FAILURE_PANIC ? BAD_LINE : ends_process(f, x) ? CRASH : DEAD_THREAD;
     return excuse(f, (struct incident){x->time_ns, x->node, x->subject, x->phase, &x->place, form});
 }

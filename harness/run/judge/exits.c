@@ -55,7 +55,7 @@ struct check_result invariants_check(const struct facts *f) {
 }
 
 void name_log_line(struct check_result *out, enum cause_kind kind, const char *line) {
-    struct buffer message = {0};
+    struct buffer message = {};
     char *words = xstrdup(line), *mark = strstr(words, "\u2026");
     if (mark && strcmp(mark, "\u2026") == 0) *mark = 0; /* that the line was cut is no part of the cause */
     log_kind(words, &message);
@@ -155,7 +155,7 @@ void name_exit(const struct facts *f, const struct node_exit *x, enum cause_kind
 }
 
 static void add_cause(struct map64 *causes, const struct failure_place *place) {
-    if (place->cause) map64_put(causes, hash_bytes(bytes_str(place->cause), 0), NULL);
+    if (place->cause) map64_put(causes, hash_bytes(bytes_str(place->cause), 0), nullptr);
 }
 
 static bool fails_run(const char *excuse) {
@@ -211,8 +211,8 @@ static void append_exits(const struct facts *f, struct check_result *out) {
 
 /* The world restarts a process that ended by itself, so other checks may miss that. */
 struct check_result exits_check(const struct facts *f) {
-    const struct node_exit *worst = NULL;
-    struct range unexcused = {0};
+    const struct node_exit *worst = nullptr;
+    struct range unexcused = {};
     size_t count = 0;
     for (size_t i = 0; i < f->exits.exits_count; i++) {
         const struct node_exit *x = &f->exits.exits[i];
@@ -249,7 +249,7 @@ struct check_result exits_check(const struct facts *f) {
 
     name_exit(f, worst, CAUSE_CRASH, &out);
     const struct service *service = service_of_node(&f->application, worst->node);
-    struct buffer text = {0};
+    struct buffer text = {};
     crash_list_print(f, &text);
     if (worst->place.cause && !worst->place.stack && signal_is_crash(worst->signal) && f->setup.machine.real_time)
         buffer_printf(&text, "harrow sees the stack at a signal only in simulated time; try --world sim.\n");
@@ -305,7 +305,7 @@ static struct check_result describe_failure(const struct facts *f, const char *n
 /* Judges the failures whose kind is in the mask `kinds`. One of the kind `wrong` may hide any number of them. */
 static struct check_result judge_failures(const struct facts *f, const char *name, uint32_t kinds,
                                           enum failure_kind wrong) {
-    const struct node_failure *unexcused = NULL, *excused = NULL, *unread = NULL;
+    const struct node_failure *unexcused = nullptr, *excused = nullptr, *unread = nullptr;
     uint64_t unexcused_count = 0, excused_count = 0;
     for (size_t i = 0; i < f->exits.failures_count && f->exits.looks_inside; i++) {
         const struct node_failure *failure = &f->exits.failures[i];
@@ -346,7 +346,7 @@ struct check_result logs_check(const struct facts *f) {
     }
     map64_free(&failing);
     if (out.verdict != VERDICT_INVALID) return out;
-    struct buffer text = {0};
+    struct buffer text = {};
     if (!crash_list_has_exit(f)) crash_list_print(f, &text); /* or else `exits` has the list */
     if (text.size && f->exits.has_target_file) buffer_printf(&text, MAY_CRASH_ADVICE);
     out.explanation = (char *)text.data;

@@ -61,7 +61,7 @@ struct check_result expectations_check(const struct facts *f) {
     const struct nemesis_log *log = &f->nemeses.log;
     if (!log->expectations_count) return NOTHING_TO_REPORT;
     const struct expectation_record *all = log->expectations, *end = all + log->expectations_count, *missed = all;
-    struct expectation_record total = {0};
+    struct expectation_record total = {};
     for (const struct expectation_record *x = all; x < end; x++) {
         total.stated += x->stated;
         total.held += x->held;

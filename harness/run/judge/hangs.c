@@ -25,7 +25,7 @@ static const struct request *find_request(const struct facts *f, const struct cl
         const struct request *q = &f->service.requests[i];
         if (q->op + 1 == x->op && q->sent_ns <= x->from_ns) return q;
     }
-    return NULL;
+    return nullptr;
 }
 
 static size_t first_sent_from(const struct service_facts *s, uint64_t time_ns) {

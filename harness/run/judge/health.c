@@ -202,7 +202,7 @@ struct health_problem health_problem(const struct recovery_facts *v, const struc
 }
 
 struct later_services health_later_services(const struct recovery_facts *v, const struct health_facts *h) {
-    struct later_services later = {0};
+    struct later_services later = {};
     bool has_failed = false;
     for (uint32_t rest = h->wait.began ? h->members : 0, service; rest; rest &= ~service) {
         service = first_service(h, rest);

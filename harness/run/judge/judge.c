@@ -75,7 +75,7 @@ static void add_crash_checks(const struct facts *f, struct check_list *c, size_t
 }
 
 bool nodes_have_failed(const struct judge *j) {
-    struct check_list c = {0};
+    struct check_list c = {};
     add_check(&c, assertions_check(j->facts));
     add_log_rules(j->facts, &c);
     add_crash_checks(j->facts, &c, 0);
@@ -182,7 +182,7 @@ void excuse_violations(const struct judge *j, struct check_list *c) {
  *| In the JSON result of a check, `judged` says what it examined, as `{ "count", "what" }`, or is `null` if the
  *| check stopped early. `left_out` says what it skipped, as a list of `{ "count", "what", "why" }`. */
 struct check_list judge_facts(const struct judge *j) {
-    struct check_list c = {0};
+    struct check_list c = {};
     if (j->facts->setup.mistake.text)
         run_checks_after_protocol_error(j, &c);
     else if (j->facts->tests.events.failed_before)
@@ -224,7 +224,7 @@ static int urgency(const struct check_result *c) {
 }
 
 const struct check_result *deciding_check(const struct check_result *checks, size_t count) {
-    const struct check_result *decides = NULL;
+    const struct check_result *decides = nullptr;
     for (const struct check_result *c = checks; c < checks + count; c++)
         if (c->verdict != VERDICT_VALID && (!decides || urgency(c) > urgency(decides))) decides = c;
     return decides;

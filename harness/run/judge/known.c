@@ -92,7 +92,7 @@ static void note_known(struct known_violations *k, uint64_t entries, const struc
 
 /* Replaces the result with the first violation of that check that is not known, if there is one. */
 static void look_behind_known(const struct facts *all, const struct incident_check *check, struct listed_check *k) {
-    struct arena memory = {0};
+    struct arena memory = {};
     struct facts f = *all;
     struct exit_facts *x = &f.exits;
     if (x->exits_count) x->exits = arena_copy(&memory, x->exits, x->exits_count * sizeof *x->exits);

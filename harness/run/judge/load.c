@@ -187,8 +187,8 @@ static struct check_result report_too_few(const struct facts *f, const struct lo
 /* The texts of `reason` are keys of `unknown_reasons` in the JSON of a hunt. */
 struct check_result load_check(const struct facts *f) {
     if (f->tests.is_workload) return NOTHING_TO_REPORT; /* `tests` counts the commands that passed */
-    struct load_counts c = {0};
-    struct buffer unserved = {0};
+    struct load_counts c = {};
+    struct buffer unserved = {};
     struct check_result out;
     count_operations(f, &c);
     describe_unserved(f, &c, &unserved);

@@ -6,7 +6,8 @@
 
 void locate_violation(const struct facts *f, struct check_result *c) {
     bool is_violation = c->verdict == VERDICT_INVALID;
-    const struct service *s = c->lies_in ? service_of_node(&f->application, (uint32_t)__builtin_ctz(c->lies_in)) : NULL;
+    const struct service *s =
+        c->lies_in ? service_of_node(&f->application, (uint32_t)__builtin_ctz(c->lies_in)) : nullptr;
     c->lies_in = is_violation && s ? s->nodes : 0;
     c->seen_through = is_violation && !s ? services_serving_nodes(&f->application) : 0;
 }

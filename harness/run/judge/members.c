@@ -23,7 +23,7 @@ uint64_t members_limit_ns(const struct recovery_facts *v) {
  * correct cluster may refuse a change at one particular node, or while a member is dead. */
 static struct standstill ignored_change(const struct facts *f) {
     const struct member_facts *m = &f->recovery.members;
-    if (!m->ignored) return (struct standstill){0};
+    if (!m->ignored) return (struct standstill){};
     struct range ns = time_between(&f->late, m->ignored_from_ns, m->ignored_until_ns);
     return (struct standstill){{ns.least + CHANGE_START_NS, ns.greatest + CHANGE_START_NS},
                                m->ignored_from_ns,
@@ -43,7 +43,7 @@ static struct standstill ignored_change(const struct facts *f) {
  * answered. */
 static struct standstill final_standstill(const struct facts *f) {
     const struct member_facts *m = &f->recovery.members;
-    if (!m->differing && !m->unlisted && !m->joint && !m->open) return (struct standstill){0};
+    if (!m->differing && !m->unlisted && !m->joint && !m->open) return (struct standstill){};
     enum cause_kind cause = m->differing  ? CAUSE_DIVERGENT_MEMBERS
                             : m->unlisted ? CAUSE_FAILED
                             : m->joint    ? CAUSE_STUCK_JOINT

@@ -237,7 +237,7 @@ static void explain_reason(struct judgement *j) {
     }
     if (best == UINT32_MAX) return;
 
-    struct buffer why = {0};
+    struct buffer why = {};
     explain_no_effect(j->facts, best, &why);
     if (why.size && has_several_kinds)
         detail_append(&j->out, "; for %s, %s", history_text(h, h->faults[best].name), (char *)why.data);
@@ -268,7 +268,7 @@ static uint32_t judge_kinds(struct judgement *j) {
         add_evidence(&kinds[k].seen, j->tests[i]);
     }
 
-    struct buffer idle = {0};
+    struct buffer idle = {};
     uint32_t effective = 0;
     for (const struct kind *k = kinds; k < kinds + count; k++) {
         add_part(j, "the fault", history_text(h, k->name), k->seen.effective);
@@ -399,7 +399,7 @@ static void name_unfinished(struct judgement *j) {
 
 static void name_faults(struct judgement *j, enum fault_test test) {
     const struct history *h = j->facts->history;
-    struct buffer names = {0};
+    struct buffer names = {};
     uint32_t count = 0;
     for (uint32_t i = 0; i < h->faults_count; i++)
         if (j->tests[i] == test && !j->is_reason[i] && count++ < FAULTS_NAMED_MAX)

@@ -50,8 +50,8 @@ static uint32_t nodes_down(const struct facts *f, const struct fault_record *fau
 static const char *region_within(const struct facts *f, uint32_t node, uint32_t nodes) {
     const struct regions *r = &f->service.regions;
     EACH_PLACE(other, first_nodes(f->nodes) & ~nodes)
-        if (r->of_node[other] == r->of_node[node]) return NULL;
-    return r->count ? r->name[r->of_node[node]] : NULL;
+        if (r->of_node[other] == r->of_node[node]) return nullptr;
+    return r->count ? r->name[r->of_node[node]] : nullptr;
 }
 
 /* The followers of a leader usually send each other nothing. */

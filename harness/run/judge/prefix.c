@@ -47,7 +47,7 @@ static bool another_model_may_accept(struct judge j, struct scenario_check k) {
  * linearizability, no later operation can take effect before that read. Under sequential consistency, a later write
  * of another client may be ordered before the read, and so explain it. */
 bool violation_lasts(const struct judge *j, const struct scenario_check *k, const struct check_result *found) {
-    const struct checker *c = k->kind == CHECK_NAMED ? checker_find(k->model) : NULL;
+    const struct checker *c = k->kind == CHECK_NAMED ? checker_find(k->model) : nullptr;
     if (found->consistency && !(c && c->takes_consistency)) return false; /* it was checked as sequential */
     if (!c) return k->kind == CHECK_MODEL || (k->model && *k->model) || !another_model_may_accept(*j, *k);
     if (!c->violation_lasts) return false;
@@ -90,7 +90,7 @@ bool violation_lasts(const struct judge *j, const struct scenario_check *k, cons
  *| `--quiet` turns the early checks off, unless you also pass `--fail-fast`. With `--fail-fast`, a simulated run
  *| stops at the same point in every replay. */
 struct check_result judge_prefix(const struct judge *j, const struct scenario_check *k) {
-    struct check_list list = {0};
+    struct check_list list = {};
     struct check_result found = NOTHING_TO_REPORT;
     add_scenario_check(j, k, &list);
     if (list.items[0].result.verdict == VERDICT_INVALID) check_outside_causes(j, &list);

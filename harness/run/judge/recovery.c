@@ -150,7 +150,7 @@ static void judge_first_answer(struct judgement *j) {
  * allowed exits, exits that match `may_crash`, exits of a new member that has never been ready, and crashes of child
  * processes. */
 static const struct node_exit *end_of_crash_loop(const struct facts *f, uint32_t node, uint32_t *count) {
-    const struct node_exit *last = NULL;
+    const struct node_exit *last = nullptr;
     uint32_t crashes[PROGRAMS_MAX] = {};
     for (size_t i = 0; i < f->exits.exits_count; i++) {
         const struct node_exit *x = &f->exits.exits[i];
@@ -510,7 +510,7 @@ static void append_evidence(const struct facts *f, struct check_result *out) {
     if (without_index)
         result_note(out, NOTE_NO_INDEX, "%s never reported an index above 0, and may be behind",
                     node_names_of(without_index).text);
-    const char *previous = NULL;
+    const char *previous = nullptr;
     for (size_t i = 0; i < v->probes_count; i++) {
         const char *name = or_empty(v->probes[i].name);
         if (!is_left_out(f->history, &v->probes[i]) || (previous && strcmp(previous, name) == 0)) continue;
@@ -596,9 +596,9 @@ static struct judgement add_up_waits(const struct facts *f) {
 uint64_t recovery_waited_before_ns(const struct facts *f, uint64_t time_ns) {
     struct facts earlier = *f;
     struct recovery_facts *v = &earlier.recovery;
-    if (v->health.wait.from_ns >= time_ns) v->health = (struct health_facts){0};
-    if (v->replicas.wait.from_ns >= time_ns) v->replicas = (struct health_facts){0};
-    if (v->digest_wait.from_ns >= time_ns) v->digest_wait = (struct wait){0};
+    if (v->health.wait.from_ns >= time_ns) v->health = (struct health_facts){};
+    if (v->replicas.wait.from_ns >= time_ns) v->replicas = (struct health_facts){};
+    if (v->digest_wait.from_ns >= time_ns) v->digest_wait = (struct wait){};
     struct judgement j = add_up_waits(&earlier);
     check_result_free(&j.worst);
     return j.sum.least;
@@ -739,5 +739,5 @@ const char *recovery_target_file_error(const struct facts *f) {
     const struct recovery_facts *v = &f->recovery;
     for (size_t i = 0; i < v->probes_count; i++)
         if (is_unserved(&v->probes[i]) && v->probes[i].target_file_error) return v->probes[i].error;
-    return NULL;
+    return nullptr;
 }

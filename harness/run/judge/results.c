@@ -93,7 +93,7 @@ void downgrade_to_unknown(struct check_result *c, const char *format, ...) {
 static const char *lasting_copy(const char *text) {
     static char **known;
     static size_t count, capacity;
-    if (!text) return NULL;
+    if (!text) return nullptr;
     for (size_t i = 0; i < count; i++)
         if (strcmp(known[i], text) == 0) return known[i];
     ARRAY_ROOM(known, count, capacity);
@@ -104,18 +104,18 @@ struct check_result check_result_restore(const struct check_result *stored) {
     struct check_result out = *stored;
     char **owned[] = {&out.name, &out.detail, &out.caveats, &out.explanation};
     const char **constants[] = {&out.reason, &out.judged_what, &out.consistency, &out.measured.unit};
-    for (size_t i = 0; i < sizeof owned / sizeof *owned; i++) *owned[i] = *owned[i] ? xstrdup(*owned[i]) : NULL;
+    for (size_t i = 0; i < sizeof owned / sizeof *owned; i++) *owned[i] = *owned[i] ? xstrdup(*owned[i]) : nullptr;
     for (size_t i = 0; i < sizeof constants / sizeof *constants; i++) *constants[i] = lasting_copy(*constants[i]);
     if (isnan(out.measured.least)) out.measured.least = INFINITY;
     if (isnan(out.measured.greatest)) out.measured.greatest = INFINITY;
 
     size_t ops_size = out.ops_count * sizeof *out.ops;
-    out.ops = ops_size ? memcpy(xmalloc(ops_size), stored->ops, ops_size) : NULL;
+    out.ops = ops_size ? memcpy(xmalloc(ops_size), stored->ops, ops_size) : nullptr;
     size_t limits_size = out.limits_count * sizeof *out.limits;
-    out.limits = limits_size ? memcpy(xmalloc(limits_size), stored->limits, limits_size) : NULL;
-    out.notes = (struct notes){0};
-    out.left_out = NULL;
-    out.exercises = NULL;
+    out.limits = limits_size ? memcpy(xmalloc(limits_size), stored->limits, limits_size) : nullptr;
+    out.notes = (struct notes){};
+    out.left_out = nullptr;
+    out.exercises = nullptr;
     out.left_out_count = out.exercises_count = 0;
     for (uint32_t i = 0; i < stored->left_out_count; i++) {
         const struct left_out *l = &stored->left_out[i];

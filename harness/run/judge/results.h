@@ -3,7 +3,7 @@
 
 #include "checkers/checkers.h"
 
-#define NOTHING_TO_REPORT ((struct check_result){0}) /* an empty result, which is not listed */
+#define NOTHING_TO_REPORT ((struct check_result){}) /* an empty result, which is not listed */
 
 /* The verdict is unknown or invalid. A check that goes on to find its evidence calls result_pass. */
 struct check_result check_result_new(const char *name, enum verdict verdict, const char *format, ...) PRINTF_LIKE(3, 4);

@@ -16,9 +16,9 @@ bool is_lua_check(const struct scenario_check *k) {
 }
 
 const char *scenario_check_model(const struct scenario_check *k, const struct history *h) {
-    if (!k || (k->kind != CHECK_LINEARIZABLE && k->kind != CHECK_NAMED)) return NULL;
+    if (!k || (k->kind != CHECK_LINEARIZABLE && k->kind != CHECK_NAMED)) return nullptr;
     if (k->model && *k->model) return k->model;
-    return model_for(h) ? model_name(model_for(h)) : NULL;
+    return model_for(h) ? model_name(model_for(h)) : nullptr;
 }
 
 /* Returns the option that follows from the target's promises, unless the scenario has set it; or "". */
@@ -29,12 +29,12 @@ static const char *promised_option(const char *model, bool has_weak_reads) {
 
 struct run_models scenario_checks_models(const struct scenario_check *checks, size_t count, bool has_weak_reads,
                                          struct history *h) {
-    struct run_models out = {0};
+    struct run_models out = {};
     for (size_t i = 0; i < count; i++) {
         const struct scenario_check *k = &checks[i];
         const char *model = scenario_check_model(k, h);
         if (!model) continue;
-        if (out.count == RUN_MODELS_MAX) return (struct run_models){0}; /* a part would give another verdict */
+        if (out.count == RUN_MODELS_MAX) return (struct run_models){}; /* a part would give another verdict */
         bool is_set = k->kind == CHECK_LINEARIZABLE && strcmp(model, "set") == 0; /* --model set is Jepsen's */
         char *name = xformat("%s%s", is_set ? "linearizable-set" : model, promised_option(model, has_weak_reads));
         out.all[out.count++] =
@@ -98,7 +98,7 @@ static void run_named_check(const struct facts *f, const struct history *h, cons
                             struct check_options o, struct check_result *out) {
     const struct checker *c = checker_find(k->model);
     /* The loader has checked the options. Parsing only interns their values in the history. */
-    (void)model_options_parse(c, k->model, (struct history *)f->history, &o, NULL);
+    (void)model_options_parse(c, k->model, (struct history *)f->history, &o, nullptr);
     if (k->consistency) o.consistency = k->consistency;
 
     /* A model ignores an option that it lacks. If the scenario gives this one, too, the first counts. */
@@ -217,7 +217,7 @@ static struct history with_early_reads(const struct history *h, uint32_t *order,
 
 /* Rewrites the result with the real operations, since it shows the times and processes of with_early_reads. */
 static void restore_operations(const struct history *h, const uint32_t *order, struct check_result *c) {
-    struct buffer text = {0};
+    struct buffer text = {};
     for (uint32_t i = 0; i < c->ops_count; i++) c->ops[i] = order[c->ops[i]];
     if (c->ops_count) qsort(c->ops, c->ops_count, sizeof *c->ops, order_u32);
     check_print_ops(h, c->ops, c->ops_count, &text);
@@ -227,14 +227,14 @@ static void restore_operations(const struct history *h, const uint32_t *order, s
     picture_free(c->picture);
     c->detail = xstrdup("a read returned a state that the system never had, not even earlier");
     c->explanation = (char *)text.data;
-    c->picture = NULL;
+    c->picture = nullptr;
     c->table_line = 0;
     result_cause(c, CAUSE_IMPOSSIBLE_STATE, "");
 }
 
 static void check_with_early_reads(const struct judge *j, const struct history *h, const struct scenario_check *k,
                                    struct check_result *out) {
-    struct arena a = {0};
+    struct arena a = {};
     uint32_t *order = arena_alloc(&a, h->count * sizeof *order);
     struct history early = with_early_reads(h, order, &a);
     scenario_check_run(j, &early, k, out);
@@ -261,7 +261,7 @@ static void note_excused_operations(const struct history *h, const struct histor
  * one of the whole history, and only a history that passes needs the next step. */
 static bool check_with_stale_reads(const struct judge *j, const struct scenario_check *k,
                                    const struct check_result *found, struct check_result *out) {
-    struct arena a = {0};
+    struct arena a = {};
     struct history all = with_recent_writes_open(j->facts->history, &a), some = without_stale_reads(&all, &a);
     bool confirmed = false;
     scenario_check_run(j, &some, k, out);
@@ -339,7 +339,7 @@ static void promises_review(const struct judge *j, const struct scenario_check *
     const struct target_facts *t = &j->facts->setup.target;
     if (k->kind != CHECK_LINEARIZABLE && k->kind != CHECK_MODEL && k->kind != CHECK_NAMED) return;
     bool of_transactions = k->kind == CHECK_NAMED && checker_find(k->model)->takes_consistency;
-    const char *model = of_transactions ? t->transactions : NULL;
+    const char *model = of_transactions ? t->transactions : nullptr;
     if (out->verdict == VERDICT_VALID && t->session_order)
         detail_append(out, " (%s promises only sequential consistency)", j->facts->setup.target.title);
     if (out->verdict != VERDICT_INVALID || (!t->stale_reads && !model)) return;

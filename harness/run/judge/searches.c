@@ -51,16 +51,16 @@ static bool decides_verdict(const struct judge *j, const struct listed_check *k)
  * An invalid result alone is not enough. For example, a full disk may later excuse an exit. A search that was
  * stopped for that exit might have found a stale read, and the run would be unknown instead of invalid. */
 static struct listed_check *find_violation(const struct judge *j, struct check_list *c, bool stopped) {
-    struct listed_check *found = NULL;
+    struct listed_check *found = nullptr;
     bool any = false;
     for (size_t i = 0; i < c->count; i++) any |= decides_verdict(j, &c->items[i]);
-    if (!any) return NULL;
+    if (!any) return nullptr;
 
-    struct check_list copy = {0};
+    struct check_list copy = {};
     for (const struct listed_check *k = c->items; k < c->items + c->count; k++) {
         checks_insert(&copy, copy.count, check_result_restore(&k->result), k->traits);
         copy.items[copy.count - 1].source = k->source;
-        copy.items[copy.count - 1].result.picture = NULL;
+        copy.items[copy.count - 1].result.picture = nullptr;
     }
     excuse_violations(j, &copy);
 
@@ -107,7 +107,7 @@ static int likely_cost(const struct scenario_check *k) {
 }
 
 static struct listed_check *longest_search(struct check_list *c) {
-    struct listed_check *longest = NULL;
+    struct listed_check *longest = nullptr;
     for (struct listed_check *k = c->items; k < c->items + c->count; k++)
         if (k->is_pending && (!longest || likely_cost(k->source) >= likely_cost(longest->source))) longest = k;
     return longest;
@@ -116,7 +116,7 @@ static struct listed_check *longest_search(struct check_list *c) {
 static struct listed_check *first_stopped(struct check_list *c) {
     for (struct listed_check *k = c->items; k < c->items + c->count; k++)
         if (k->result.stopped) return k;
-    return NULL;
+    return nullptr;
 }
 
 /* What the check said about its time limit is wrong, and depends on the machine. */
@@ -177,7 +177,7 @@ void run_searches(const struct judge *j, struct check_list *c) {
     search(j, last, find_violation(j, c, false) || find_violation(j, c, true));
 
     /* One violation gets its full explanation. Without a violation, every check gets its full time. */
-    struct listed_check *violation = NULL;
+    struct listed_check *violation = nullptr;
     while (first_stopped(c) && !(violation = find_violation(j, c, false))) {
         struct listed_check *unexplained = find_violation(j, c, true);
         struct listed_check *next = unexplained ? unexplained : first_stopped(c);

@@ -123,7 +123,7 @@ static void divide_nodes(struct shape *s, struct shape_group defaults, const str
  *| several nodes took writes, but each only for its own keys. */
 struct shape shape_complete(const struct shape *declared, const struct shape_evidence *e) {
     struct shape s = *declared;
-    if (!s.count || !s.groups[0].nodes) divide_nodes(&s, s.count ? s.groups[0] : (struct shape_group){0}, e);
+    if (!s.count || !s.groups[0].nodes) divide_nodes(&s, s.count ? s.groups[0] : (struct shape_group){}, e);
     s.guesses_groups = !declared->count && s.count == 1;
 
     uint32_t learners = e->is_one_cluster ? 0 : e->learned & ~e->voted;

@@ -40,8 +40,8 @@ static bool is_doubtful(const struct facts *f, const struct test_execution *x, c
 
 /* Returns the first failure of the execution that no fault may cause, or NULL. Doubtful ones come last. */
 static const struct test_failure *unlisted_failure(const struct facts *f, const struct test_execution *x) {
-    const struct test_failure *end, *doubtful = NULL;
-    if (!f->tests.events.has_allowed || !test_is_disturbed(f, x)) return NULL;
+    const struct test_failure *end, *doubtful = nullptr;
+    if (!f->tests.events.has_allowed || !test_is_disturbed(f, x)) return nullptr;
     for (const struct test_failure *failure = failures_of(f, x, &end); failure != end; failure++) {
         if (failure_is_allowed(f, failure)) continue;
         if (!is_doubtful(f, x, failure)) return failure;
@@ -100,7 +100,7 @@ static void append_last_line(const char *output, struct check_result *out) {
 /* Returns the failure that the result names, or NULL. */
 static const struct test_failure *deciding_failure(const struct facts *f, const struct test_execution *x) {
     const struct test_failure *end, *first = failures_of(f, x, &end), *unlisted = unlisted_failure(f, x);
-    return unlisted ? unlisted : first != end ? first : NULL;
+    return unlisted ? unlisted : first != end ? first : nullptr;
 }
 
 static void append_failure(const struct facts *f, const struct test_execution *x, struct check_result *out) {
@@ -272,7 +272,7 @@ static const struct test_execution *lasting_skip(const struct test_events *t) {
             is_lasting = later->name != x->name || later->node != x->node;
         if (is_lasting) return x;
     }
-    return NULL;
+    return nullptr;
 }
 
 static struct check_result summarize(const struct facts *f) {
@@ -390,7 +390,7 @@ struct check_result tests_check(const struct facts *f) {
 
     struct failure_groups groups = failure_groups_of(f);
     if (groups.count) {
-        struct buffer text = {0};
+        struct buffer text = {};
         if (out.explanation) buffer_printf(&text, "%s\n", out.explanation);
         failure_groups_print(&groups, "time", &text);
         free(out.explanation);

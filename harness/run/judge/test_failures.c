@@ -10,8 +10,8 @@ const struct test_failure *failures_of(const struct facts *f, const struct test_
                                        const struct test_failure **end) {
     const struct test_events *t = &f->tests.events;
     size_t execution = (size_t)(x - t->list);
-    *end = NULL;
-    if (!t->failures_count) return NULL;
+    *end = nullptr;
+    if (!t->failures_count) return nullptr;
     BISECT(size_t, first, 0, t->failures_count, t->failures[first].execution < execution);
     BISECT(size_t, last, first, t->failures_count, t->failures[last].execution == execution);
     *end = t->failures + last;
@@ -34,7 +34,7 @@ static char *head_of(const char *message) {
     static const char *const ends[] = {" 0x", " + where "};
     if (strstr(message, "AssertionError: assert ") == message) message += strlen("AssertionError: ");
     int size = utf8_prefix(message, HEAD_BYTES_MAX);
-    const char *space = message[size] ? memrchr(message, ' ', (size_t)size + 1) : NULL;
+    const char *space = message[size] ? memrchr(message, ' ', (size_t)size + 1) : nullptr;
     if (space && space - message > HEAD_BYTES_MAX / 4) size = (int)(space - message);
     for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
         const char *end = strstr(message, ends[i]);
@@ -68,7 +68,7 @@ static int order_groups(const void *left, const void *right) {
 void failure_groups_sort(struct failure_groups *all) {
     if (all->count) qsort(all->list, all->count, sizeof *all->list, order_groups);
     map64_free(&all->indices);
-    all->indices = (struct map64){0};
+    all->indices = (struct map64){};
 }
 
 struct failure_groups failure_groups_of(const struct facts *f) {
@@ -154,5 +154,5 @@ void failure_groups_free(struct failure_groups *all) {
     }
     free(all->list);
     map64_free(&all->indices);
-    *all = (struct failure_groups){0};
+    *all = (struct failure_groups){};
 }

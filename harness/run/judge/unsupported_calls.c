@@ -28,7 +28,7 @@ static bool has_led_to(const struct failed_calls *c, uint64_t time_ns, const str
 
 const struct failed_calls *unsupported_call_before(const struct facts *f, uint8_t node, uint64_t time_ns,
                                                    const struct failure_place *place) {
-    const struct failed_calls *latest = NULL;
+    const struct failed_calls *latest = nullptr;
     for (size_t i = 0; i < f->setup.failed_calls_count && place->cause && !place->is_expected; i++) {
         const struct failed_calls *c = &f->setup.failed_calls[i];
         if (c->node != node || !c->call || !c->program || !has_led_to(c, time_ns, place)) continue;

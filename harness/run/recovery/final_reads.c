@@ -100,7 +100,7 @@ static void run_round(struct runner *r, struct generator *g, uint64_t from_ns) {
     const struct history *h = r->history;
     bool is_finite = r->scenario->workload_config || g != r->scenario->final_reads, goes_on = true;
     uint32_t keys = h->strings.count, first = h->count;
-    struct map64 seen = {0};
+    struct map64 seen = {};
     if (is_finite && r->loop.clients_free > FINAL_CLIENTS_MAX)
         r->loop.reserved = r->loop.clients_free - FINAL_CLIENTS_MAX;
     for (; goes_on; from_ns = now_ns(r)) {
@@ -113,7 +113,7 @@ static void run_round(struct runner *r, struct generator *g, uint64_t from_ns) {
 
     if (r->halt != HALT_NONE) return;
     /* Only a scenario's own generator may be meant to go on for ever. Any other has operations that did not run. */
-    bool may_be_endless = !is_finite && !r->scenario->workload_source && made_progress(h, first, true, 0, NULL);
+    bool may_be_endless = !is_finite && !r->scenario->workload_source && made_progress(h, first, true, 0, nullptr);
     if (may_be_endless)
         r->recovery->final_cut_short = true;
     else if (!r->loop.generator_done)
@@ -146,7 +146,7 @@ static struct next_try try_round(void *ctx) {
     run_round(r, wait->tries ? &a->base : r->scenario->final_reads, a->due_ns);
     collect_failed_reads(a, first);
     if (++wait->tries == 1) wait->from_ns = now_ns(r);
-    if (!a->count) return (struct next_try){0};
+    if (!a->count) return (struct next_try){};
 
     wait->failed_ns = now_ns(r);
     if (a->count < repeated) /* the others may have had to wait for those that succeeded */

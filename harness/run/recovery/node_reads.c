@@ -93,7 +93,7 @@ static void end_read(struct runner *r, const struct completion *done) {
  * spreads its choice over them. Returns how many it has left out. */
 static uint32_t choose_reads(const struct history *h, const struct read_list *all, uint8_t node, uint32_t limit,
                              struct read_list *out) {
-    struct read_list kinds[2] = {0};
+    struct read_list kinds[2] = {};
     for (uint32_t i = 0; i < all->count; i++)
         if (h->node[all->ops[i]] != node) list_add(&kinds[h->result[all->ops[i]].kind == VALUE_NIL], all->ops[i]);
     out->count = 0;
@@ -136,7 +136,7 @@ static struct next_try try_pass(void *ctx) {
     if (is_awaited) choose_reads(r->history, n->all, n->node, n->limit, &n->reads);
     bool is_futile = !is_awaited && !n->is_behind && n->answers == answers;
     if (!n->reads.count || (is_futile && (ignores_reads || ++n->futile_passes == FUTILE_PASSES_MAX)))
-        return (struct next_try){0};
+        return (struct next_try){};
 
     struct next_try next = {.is_waiting = true, .again = true, .pause_ns = n->pause_ns};
     if (2 * n->pause_ns <= PASS_PAUSE_NS_MAX) n->pause_ns *= 2;
@@ -212,7 +212,7 @@ static void ask_node(struct runner *r, const struct read_list *all, uint8_t node
 void final_reads_ask_every_node(struct runner *r) {
     const struct history *h = r->history;
     if (!extra_reads_are_checked(r) || r->recovery->gave_up || r->loop.clients_free < r->loop.clients) return;
-    struct read_list all = {0};
+    struct read_list all = {};
     uint32_t first = h->count;
     while (first > 0 && h->final_phase[first - 1]) first--;
     for (uint32_t op = first; op < h->count; op++)

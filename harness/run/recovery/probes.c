@@ -68,7 +68,7 @@ static struct world_op one_step_txn(struct history *h, const char *name, struct 
 
 /* Returns the highest number that was written, if the writes of each key only ever rose, as versions do; or nil. */
 static struct value highest_rising_value(const struct history *h) {
-    struct map64 latest = {0};
+    struct map64 latest = {};
     int64_t highest = 0;
     bool rose = false, only_rose = true;
     for (uint32_t op = 0; op < h->count && only_rose; op++) {
@@ -188,7 +188,7 @@ static bool try_plan(struct prober *p, struct probe_plan *plan, uint32_t failure
 
     /* A node's shards may have moved, so any key will do. But two of three tries take the one that it has served. */
     size_t key = plan->key + (plan->any_node || failures % 3 < 2 ? 0 : failures / 3 + 1);
-    return try_on_key(p, plan, p->keys_count ? &p->keys[key % p->keys_count] : NULL);
+    return try_on_key(p, plan, p->keys_count ? &p->keys[key % p->keys_count] : nullptr);
 }
 
 static void record_probe(struct runner *r, struct request_wait q) {
@@ -200,7 +200,7 @@ static void record_probe(struct runner *r, struct request_wait q) {
 
 static const char *key_text(struct runner *r, struct value key) {
     if (key.kind == VALUE_INT) return recovery_keep_text(r, show("%ld", key.integer).text);
-    return key.kind == VALUE_STRING ? recovery_keep_text(r, history_text(r->history, key.string)) : NULL;
+    return key.kind == VALUE_STRING ? recovery_keep_text(r, history_text(r->history, key.string)) : nullptr;
 }
 
 /* Looks once whether a new key, or any of the workload's, still takes this kind of write. If none does, the system may
@@ -246,7 +246,7 @@ static struct next_try try_probe(void *ctx) {
     struct request_wait *q = &t->wait;
     uint64_t sent_ns = now_ns(r);
     q->served = try_plan(t->prober, t->plan, q->tries++);
-    if (q->served || runner_stopped(r)) return (struct next_try){0};
+    if (q->served || runner_stopped(r)) return (struct next_try){};
 
     if (q->tries == 1) t->first_failed_ns = now_ns(r);
     q->refused |= r->loop.probe.status == OP_FAIL && 2 * (now_ns(r) - sent_ns) > r->scenario->world.op_timeout_ns;
@@ -370,7 +370,7 @@ static bool probe_each_node(struct prober *p, const char *name, bool lease) {
         if (!(lease ? probe_lease(p, plan) : probe(p, &plan))) return false;
         if (p->round == PROBE_READS && now_ns(r) - from_ns > PROMPT_NS) /* so it did not just redirect extra reads */
             recovery_add_wait(r, r->recovery->for_reads[node]);
-        r->recovery->for_reads[node] = (struct wait){0};
+        r->recovery->for_reads[node] = (struct wait){};
         if (!request_was_served(&r->loop.probe)) refusing |= 1u << node;
     }
     while (!lease && mask_count(refusing) > may_refuse) {

@@ -46,7 +46,7 @@ bool recovery_cut_final_short(const struct recovery *v) {
 }
 
 struct duty duty_of(const struct runner *r, uint8_t group, enum request_class class) {
-    if (r->target->known_store) return (struct duty){0};
+    if (r->target->known_store) return (struct duty){};
     struct shape s = current_shape(r);
     if (group) return s.groups[group - 1].duties[class];
 
@@ -74,7 +74,7 @@ uint64_t workload_pace_ns(const struct runner *r) {
 }
 
 const char *recovery_keep_text(struct runner *r, const char *text) {
-    return *text ? arena_copy(&r->recovery->texts, text, strlen(text) + 1) : NULL;
+    return *text ? arena_copy(&r->recovery->texts, text, strlen(text) + 1) : nullptr;
 }
 
 void recovery_add_wait(struct runner *r, struct wait w) {
@@ -136,7 +136,7 @@ void repeat_tries(struct runner *r, struct next_try (*try)(void *ctx), void *ctx
     for (struct next_try next = {.again = true}; next.again && !runner_stopped(r);) {
         next = try(ctx);
         if (next.is_waiting) end_wait_if_invalid(r, from_ns);
-        if (next.again && next.pause_ns) loop_run(r, NULL, now_ns(r) + next.pause_ns, false);
+        if (next.again && next.pause_ns) loop_run(r, nullptr, now_ns(r) + next.pause_ns, false);
     }
 }
 
@@ -152,7 +152,7 @@ static void recovery_begin(struct runner *r) {
 static void finish_tests(struct runner *r) {
     bool settled = false;
     while (!runner_stopped(r) && !r->recovery->gave_up && !r->world->ops->finish_tests(r->world, settled)) {
-        loop_run(r, NULL, now_ns(r) + TESTS_POLL_NS, false);
+        loop_run(r, nullptr, now_ns(r) + TESTS_POLL_NS, false);
         settled = settled || wait_is_over(r, r->recovery->facts.healed_ns, now_ns(r), r->scenario->settle_ns);
     }
 }
@@ -175,7 +175,7 @@ static struct next_try try_open_waits(void *ctx) {
 static void finish_open_calls(struct runner *r, uint64_t until_ns) {
     while (r->calls.open_count && !runner_stopped(r)) {
         r->loop.abandons = now_ns(r) >= until_ns;
-        loop_run(r, NULL, now_ns(r) + CALLS_POLL_NS, false);
+        loop_run(r, nullptr, now_ns(r) + CALLS_POLL_NS, false);
     }
     r->loop.abandons = false;
 }
@@ -188,7 +188,7 @@ static void make_up_for_unserved(struct runner *r) {
         for (uint16_t f = 0; !runner_stopped(r) && last_calls_make_up(r, &f); has_called = true) {
             uint64_t from_ns = now_ns(r);
             finish_open_calls(r, from_ns + r->scenario->world.op_timeout_ns);
-            if (!r->calls.made_up.was_served) loop_run(r, NULL, from_ns + MAKE_UP_PAUSE_NS, false);
+            if (!r->calls.made_up.was_served) loop_run(r, nullptr, from_ns + MAKE_UP_PAUSE_NS, false);
         }
     }
 }
@@ -215,7 +215,7 @@ static void finish_clients(struct runner *r) {
     uint64_t wait_ns = hang_wait_ns(r->history->faults_count ? now_ns(r) : 0, timeout_ns);
     uint64_t until_ns = now_ns(r) + (r->world->real_time ? MIN(wait_ns, r->scenario->settle_ns) : wait_ns);
     while (!runner_stopped(r) && !r->world->ops->finish_clients(r->world) && now_ns(r) < until_ns)
-        loop_run(r, NULL, now_ns(r) + OPEN_READS_POLL_NS, false);
+        loop_run(r, nullptr, now_ns(r) + OPEN_READS_POLL_NS, false);
 }
 
 /* After the faults, harrow goes through the following waits in order. They share one `settle`: harrow gives up when
@@ -248,7 +248,7 @@ void recovery_run(struct runner *r) {
     r->seen.final.messages = r->world->activity.messages;
     if (!runner_stopped(r)) final_reads_ask_every_node(r);
     /* A read that is still open must not see what a probe writes. */
-    while (r->cut_off.open && !runner_stopped(r)) loop_run(r, NULL, now_ns(r) + OPEN_READS_POLL_NS, false);
+    while (r->cut_off.open && !runner_stopped(r)) loop_run(r, nullptr, now_ns(r) + OPEN_READS_POLL_NS, false);
     r->seen.final.time_ns = now_ns(r);
     r->seen.final.events = r->world->activity.events;
     r->seen.final.trace_hash = r->world->activity.trace_hash;

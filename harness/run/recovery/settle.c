@@ -22,7 +22,7 @@ struct backlog {
 
 /* Returns false if the run has stopped. */
 static bool await_next_poll(struct runner *r) {
-    if (!runner_stopped(r)) loop_run(r, NULL, now_ns(r) + SETTLE_POLL_NS, false);
+    if (!runner_stopped(r)) loop_run(r, nullptr, now_ns(r) + SETTLE_POLL_NS, false);
     return !runner_stopped(r);
 }
 
@@ -86,7 +86,7 @@ static void add_shape(const struct runner *r, struct health_facts *h) {
 /* Updates `h`, which is a part of `v`. Returns whether the nodes are healthy. */
 static bool look_at_nodes(const struct runner *r, const struct recovery_facts *v, struct health_facts *h,
                           struct backlog backlogs[NODES_MAX]) {
-    uint64_t snapshot_bytes[NODES_MAX] = {0};
+    uint64_t snapshot_bytes[NODES_MAX] = {};
     h->members = live_members(r);
     h->byzantine = world_byzantine_nodes(r->world);
     h->byzantine_leaders = 0;
@@ -156,7 +156,7 @@ static void add_process_events(struct runner *r, struct health_facts *h) {
 /* After an earlier wait has failed, this looks only once. */
 static void await_health(struct runner *r, struct health_facts *h) {
     struct recovery *v = r->recovery;
-    struct backlog backlogs[NODES_MAX] = {0};
+    struct backlog backlogs[NODES_MAX] = {};
     *h = (struct health_facts){{true, now_ns(r)}};
     do {
         if (runner_membership(r)) membership_step(runner_membership(r));
@@ -171,7 +171,7 @@ static void await_health(struct runner *r, struct health_facts *h) {
  * equal states, but harrow still waits for them, to keep the same schedule. */
 static void await_rest(struct runner *r) {
     struct recovery_facts now = r->recovery->facts;
-    struct backlog backlogs[NODES_MAX] = {0};
+    struct backlog backlogs[NODES_MAX] = {};
     now.compares_states = true;
     do {
         bool idle = r->loop.clients_free == r->loop.clients, healthy = look_at_nodes(r, &now, &now.health, backlogs);
@@ -201,7 +201,7 @@ void nodes_await(struct runner *r) {
 void stale_replicas_await(struct runner *r) {
     if (!replicas_may_lag(r) || r->recovery->gave_up || !r->scenario->final_reads) return;
     struct recovery_facts now = r->recovery->facts;
-    struct backlog backlogs[NODES_MAX] = {0};
+    struct backlog backlogs[NODES_MAX] = {};
     now.compares_states = true;
     now.replicas.wait = (struct wait){true, now_ns(r)};
     bool caught_up;
@@ -364,7 +364,7 @@ void digests_await(struct runner *r) {
     struct wait *w = &v->digest_wait;
     if (!r->target->has_digest || !r->options->invariants || r->recovery->gave_up) return;
     struct recovery_facts seen = *v;
-    struct backlog backlogs[NODES_MAX] = {0};
+    struct backlog backlogs[NODES_MAX] = {};
     struct digest_problem p;
     *w = seen.replicas.wait = (struct wait){true, now_ns(r)};
     do {
@@ -379,6 +379,6 @@ void digests_await(struct runner *r) {
 
     if (p.kind != DIGESTS_OF_TWO_VERSIONS || health_problem(&seen, &seen.replicas).kind != HEALTH_BEHIND) return;
     v->replicas = seen.replicas;
-    *w = (struct wait){0};
+    *w = (struct wait){};
     r->recovery->gave_up = true;
 }

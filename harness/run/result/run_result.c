@@ -15,7 +15,7 @@ json_t *lost_files_json(const struct history *h) {
         if (s->kind != SAMPLE_LOSS) continue;
         json_t *loss =
             json_pack("{s:f, s:o}", "time", ns_to_seconds(s->time_ns), "node", json_string(node_name(s->node).text));
-        json_t *facts = json_loads(history_text(h, s->text), 0, NULL);
+        json_t *facts = json_loads(history_text(h, s->text), 0, nullptr);
         json_object_update(loss, facts);
         json_decref(facts);
         json_array_append_new(array, loss);
@@ -60,7 +60,7 @@ static void add_result_fields(json_t *check, const struct check_result *c) {
 
     char cause[CAUSE_BYTES];
     cause_of_check(c, cause);
-    json_object_set_new(check, "cause_id", json_text_or_null(c->verdict == VERDICT_INVALID ? cause : NULL));
+    json_object_set_new(check, "cause_id", json_text_or_null(c->verdict == VERDICT_INVALID ? cause : nullptr));
     json_object_set_new(check, "nodes", nodes);
     json_add_location(check, c->lies_in, c->seen_through);
     json_object_set_new(check, "period", period);
@@ -203,7 +203,7 @@ void run_result_json(const struct run_result *r, const struct run_options *o, st
     json_object_set_new(root, "mutant", json_text_or_null(o->mutant));
     json_object_set_new(root, "verdict", json_text(verdict_name(r->verdict)));
     json_object_set_new(root, "why", json_text(r->why));
-    json_add_cause(root, r->verdict == VERDICT_INVALID ? r->cause : NULL);
+    json_add_cause(root, r->verdict == VERDICT_INVALID ? r->cause : nullptr);
     const struct check_result *deciding = run_deciding_check(r);
     if (deciding) json_add_location(root, deciding->lies_in, deciding->seen_through);
     json_object_set_new(root, "checks", run_checks_json(r->checks, r->checks_count));
@@ -248,7 +248,7 @@ void run_result_json(const struct run_result *r, const struct run_options *o, st
 
 /* Returns whether the console prints the word unchanged, and on one line. */
 static bool prints_as_it_is(const char *word) {
-    struct buffer printed = {0};
+    struct buffer printed = {};
     console_escape(bytes_str(word), &printed);
     bool same = printed.size == strlen(word) && !strpbrk(word, "\t\n");
     buffer_free(&printed);
@@ -298,13 +298,13 @@ static char *add_settings(const struct run_options *o, struct buffer *out) {
 }
 
 char *run_settings(const struct run_options *o) {
-    return add_settings(o, &(struct buffer){0});
+    return add_settings(o, &(struct buffer){});
 }
 
 /* Returns a command line up to its seed. */
 static struct buffer begin_command(const char *command, const struct run_options *o, const char *option,
                                    const char *targets) {
-    struct buffer out = {0};
+    struct buffer out = {};
     char *scenario = script_argument(o->scenario_name, o->scenario_text);
     buffer_printf(&out, "harrow");
     run_add_option(&out, command, scenario);
@@ -344,7 +344,7 @@ void run_result_free(struct run_result *r) {
     json_decref(r->services);
     json_decref(r->hosts);
     json_decref(r->links);
-    *r = (struct run_result){0};
+    *r = (struct run_result){};
 }
 
 static bool is_kind(const json_t *finding, enum finding_kind kind) {
@@ -354,8 +354,9 @@ static bool is_kind(const json_t *finding, enum finding_kind kind) {
 json_t *findings_json(const struct history *h) {
     json_t *array = json_array();
     for (uint32_t i = 0; i < h->samples_count; i++) {
-        json_t *finding =
-            h->samples[i].kind == SAMPLE_FINDING ? json_loads(history_text(h, h->samples[i].text), 0, NULL) : NULL;
+        json_t *finding = h->samples[i].kind == SAMPLE_FINDING
+                              ? json_loads(history_text(h, h->samples[i].text), 0, nullptr)
+                              : nullptr;
         if (finding) json_array_append_new(array, finding);
     }
     return array;
@@ -364,7 +365,7 @@ json_t *findings_json(const struct history *h) {
 const json_t *findings_first(const json_t *findings, enum finding_kind kind) {
     for (size_t i = 0; i < json_array_size(findings); i++)
         if (is_kind(json_array_get(findings, i), kind)) return json_array_get(findings, i);
-    return NULL;
+    return nullptr;
 }
 
 /* A finding of one run has a node and a time; one of many runs has seeds instead. */

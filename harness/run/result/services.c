@@ -19,7 +19,7 @@ int services_check_scenario(const struct services *all, const struct scenario *s
 }
 
 void services_note(const struct target *t, struct run_result *out) {
-    struct buffer text = {0};
+    struct buffer text = {};
     for (uint32_t i = 0; i < t->services.count; i++) {
         uint64_t stated_ns = third_party_service(t->file, i)->ready_interval_ns;
         if (!stated_ns || stated_ns >= READY_INTERVAL_NS_MIN) continue;
@@ -41,7 +41,7 @@ static json_t *service_names_json(uint32_t nodes) {
 }
 
 json_t *services_json(const struct services *all) {
-    json_t *list = all->count ? json_array() : NULL;
+    json_t *list = all->count ? json_array() : nullptr;
     EACH_SERVICE(s, all) {
         json_t *nodes = json_array();
         EACH_PLACE(node, s->nodes) json_array_append_new(nodes, json_text(node_name(node).text));
@@ -91,7 +91,7 @@ void cpu_print(FILE *out, json_t *cpu, double seeds_per_minute) {
     json_t *rest = json_copy(cpu), *seconds;
     const char *name;
     for (size_t i = 0; i < CPU_SHOWN_PROGRAMS && json_object_size(rest); i++) {
-        const char *most = NULL;
+        const char *most = nullptr;
         json_object_foreach(rest, name, seconds) {
             if (!most || json_number_value(seconds) > json_number_at(rest, most)) most = name;
         }

@@ -64,12 +64,12 @@ void run_add_unknown(struct run_result *out, const char *name, const char *detai
 }
 
 static json_t *id_json(const char *cause) {
-    return json_text_or_null(cause && cause_title(cause) ? cause : NULL);
+    return json_text_or_null(cause && cause_title(cause) ? cause : nullptr);
 }
 
 json_t *json_add_cause(json_t *object, const char *cause) {
     json_object_set_new(object, "cause_id", id_json(cause));
-    json_object_set_new(object, "cause_title", json_text_or_null(cause ? cause_title(cause) : NULL));
+    json_object_set_new(object, "cause_title", json_text_or_null(cause ? cause_title(cause) : nullptr));
     return object;
 }
 

@@ -8,12 +8,12 @@ static const struct field left_out_fields[] = {
     {FIELD(left_out, count, AS_INTEGER)},
     {FIELD(left_out, what, AS_STRING)},
     {FIELD(left_out, why, AS_STRING)},
-    {0},
+    {},
 };
 static const struct field measurement_fields[] = {
     {FIELD(measurement, unit, AS_STRING)},     {FIELD(measurement, least, AS_REAL)},
     {FIELD(measurement, greatest, AS_REAL)},   {FIELD(measurement, limit, AS_REAL)},
-    {FIELD(measurement, is_minimum, AS_FLAG)}, {0},
+    {FIELD(measurement, is_minimum, AS_FLAG)}, {},
 };
 static const struct field limit_fields[] = {
     {FIELD(percentile_limit, percent, AS_REAL)},
@@ -25,16 +25,16 @@ static const struct field limit_fields[] = {
     {FIELD(percentile_limit, operation, AS_TEXT)},
     {FIELD(percentile_limit, region, AS_TEXT)},
     {FIELD(percentile_limit, period, AS_TEXT)},
-    {0},
+    {},
 };
 static const struct field exercise_fields[] = {
     {FIELD(exercise, name, AS_STRING)},
     {FIELD(exercise, done, AS_FLAG)},
-    {0},
+    {},
 };
 static const struct field suspect_fields[] = {
     {FIELD(suspect, from_ns, AS_INTEGER)}, {FIELD(suspect, to_ns, AS_INTEGER)},  {FIELD(suspect, fault, AS_INTEGER)},
-    {FIELD(suspect, is_surge, AS_FLAG)},   {FIELD(suspect, misses, AS_INTEGER)}, {0},
+    {FIELD(suspect, is_surge, AS_FLAG)},   {FIELD(suspect, misses, AS_INTEGER)}, {},
 };
 static const struct field diagnosis_fields[] = {
     {FIELD(diagnosis, trouble, AS_INTEGER), .below = TROUBLES},
@@ -51,7 +51,7 @@ static const struct field diagnosis_fields[] = {
     {FIELD(diagnosis, misses_in_period, AS_INTEGER)},
     {FIELD(diagnosis, calm_misses, AS_INTEGER)},
     {FIELD_ARRAY(diagnosis, suspects, AS_OBJECT), suspect_fields},
-    {0},
+    {},
 };
 #define FIELDS_IN_COLUMNS 5 /* the first ones have columns of their own in a row */
 const struct field check_result_fields[] = {
@@ -92,11 +92,11 @@ const struct field check_result_fields[] = {
     {FIELD_LIST(check_result, left_out, left_out_count, AS_OBJECT), left_out_fields},
     {FIELD_LIST(check_result, limits, limits_count, AS_OBJECT), limit_fields},
     {FIELD_LIST(check_result, exercises, exercises_count, AS_OBJECT), exercise_fields},
-    {0},
+    {},
 };
 
 static char *print_fields(const struct check_result *c) {
-    json_t *object = fields_to_json(check_result_fields + FIELDS_IN_COLUMNS, c, NULL);
+    json_t *object = fields_to_json(check_result_fields + FIELDS_IN_COLUMNS, c, nullptr);
     char *text = json_dumps(object, JSON_COMPACT);
     json_decref(object);
     return text;
@@ -115,10 +115,10 @@ static void convert_wording(const char *check, const char *wording, struct check
 }
 
 static struct check_result parse_fields(const struct check_row *row) {
-    json_t *object = json_loads(row->fields_json ? row->fields_json : "", 0, NULL);
-    struct arena a = {0};
-    struct check_result parsed = {0};
-    fields_from_json(check_result_fields + FIELDS_IN_COLUMNS, object, &parsed, NULL, &a);
+    json_t *object = json_loads(row->fields_json ? row->fields_json : "", 0, nullptr);
+    struct arena a = {};
+    struct check_result parsed = {};
+    fields_from_json(check_result_fields + FIELDS_IN_COLUMNS, object, &parsed, nullptr, &a);
     struct check_result out = check_result_restore(&parsed);
     convert_wording(row->name, json_text_at(object, "anomaly"), &out);
     arena_free(&a);
@@ -131,7 +131,7 @@ struct check_row *run_check_rows(const struct check_result *checks, size_t count
     for (size_t i = 0; i < count; i++) {
         const struct check_result *c = &checks[i];
         bool more = c->explanation && *c->explanation;
-        struct buffer ops = {0};
+        struct buffer ops = {};
         for (uint32_t n = 0; n < c->ops_count; n++) buffer_printf(&ops, "%s%u", n ? "," : "", c->ops[n]);
         rows[i] = (struct check_row){
             .name = xstrdup(c->name),
@@ -146,7 +146,7 @@ struct check_row *run_check_rows(const struct check_result *checks, size_t count
 }
 
 static void parse_ops_json(const char *text, struct check_result *c) {
-    json_t *array = json_loads(text ? text : "[]", 0, NULL);
+    json_t *array = json_loads(text ? text : "[]", 0, nullptr);
     size_t count = json_array_size(array);
     c->ops = xcalloc(count ? count : 1, sizeof *c->ops);
     for (size_t i = 0; i < count; i++) c->ops[c->ops_count++] = (uint32_t)json_integer_value(json_array_get(array, i));

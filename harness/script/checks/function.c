@@ -100,7 +100,7 @@ static bool matches_filter(lua_State *L, const struct history *h, uint32_t op) {
     bool pass = true;
     for (size_t i = 0; i < sizeof texts / sizeof *texts && pass; i++) {
         lua_getfield(L, lua_upvalueindex(2), texts[i].field);
-        const char *wanted = lua_type(L, -1) == LUA_TSTRING ? lua_tostring(L, -1) : NULL;
+        const char *wanted = lua_type(L, -1) == LUA_TSTRING ? lua_tostring(L, -1) : nullptr;
         if (!lua_isnil(L, -1)) pass = wanted && strcmp(wanted, texts[i].value) == 0;
         lua_pop(L, 1);
     }
@@ -130,8 +130,8 @@ static void note_absent_names(lua_State *L, const char *function, const char *ke
     const struct history *h = s->checked_history;
     if (s->check_named_nothing) return;
     for (uint32_t op = 0; op < h->count && (function || key); op++) {
-        if (function && strcmp(function, history_function_name(h, h->f[op])) == 0) function = NULL;
-        if (key && strcmp(key, history_text(h, h->key[op])) == 0) key = NULL;
+        if (function && strcmp(function, history_function_name(h, h->f[op])) == 0) function = nullptr;
+        if (key && strcmp(key, history_text(h, h->key[op])) == 0) key = nullptr;
     }
     if (!function && !key) return;
     s->check_named_nothing = true;
@@ -143,7 +143,7 @@ static void note_absent_names(lua_State *L, const char *function, const char *ke
 static void validate_op_filter(lua_State *L) {
     if (!lua_istable(L, 2)) script_fail(L, "history:ops: the filter must be a table such as { f = \"read\" }");
     struct fields f = fields_of(L, 2, "history:ops: the filter");
-    const char *function = NULL, *key = NULL;
+    const char *function = nullptr, *key = nullptr;
     size_t status;
     bool final;
     fields_string(&f, "f", &function);
@@ -182,7 +182,7 @@ static int view_ops(lua_State *L) {
 
 /* Returns the mask of the places that were no members at that time. */
 static uint32_t non_members_at(lua_State *L, const struct history *h, uint64_t time_ns) {
-    struct members members = {0};
+    struct members members = {};
     const struct script_cluster *cluster = script_of(L)->cluster;
     uint32_t count = cluster && cluster->membership ? h->samples_count : 0;
     script_charge(L, count);
@@ -198,7 +198,7 @@ static bool lacks_cluster(lua_State *L) {
 }
 
 static void push_partition_sides(lua_State *L, const uint32_t *links, uint32_t non_members) {
-    uint32_t cut[NODES_MAX] = {0};
+    uint32_t cut[NODES_MAX] = {};
     uint32_t nodes = script_of(L)->scenario.world.nodes, sides[NODES_MAX], seen = non_members;
     for (uint32_t node = 0; node < nodes; node++) /* only members connect two sides */
         cut[node] = non_members >> node & 1 ? UINT32_MAX : links[node];
@@ -227,7 +227,7 @@ static const struct fault_scope *checked_fault_scope(lua_State *L, uint32_t faul
 static int view_sides(lua_State *L) {
     const struct history *h = checked_history(L);
     uint64_t time_ns = (uint64_t)seconds_argument(L, 2, "history:sides", 0);
-    uint32_t cut[NODES_MAX] = {0};
+    uint32_t cut[NODES_MAX] = {};
     if (lacks_cluster(L)) script_fail(L, "history:sides works only in a run, and not in `harrow check`");
     script_charge(L, h->faults_count);
     for (uint32_t i = 0; i < h->faults_count && h->faults[i].start_ns <= time_ns; i++) {
@@ -240,14 +240,14 @@ static int view_sides(lua_State *L) {
 }
 
 size_t leaderships_of(const struct history *h, struct leadership *all) {
-    struct leadership *open[NODES_MAX] = {NULL};
+    struct leadership *open[NODES_MAX] = {};
     size_t count = 0;
     for (uint32_t i = 0; i < h->samples_count; i++) {
         const struct sample *s = &h->samples[i];
         bool ends_role = s->kind == SAMPLE_ROLE || s->kind == SAMPLE_NODE_DOWN || s->kind == SAMPLE_NO_ANSWER;
         if (s->node >= NODES_MAX || !ends_role) continue;
         if (open[s->node]) open[s->node]->to_ns = s->time_ns;
-        open[s->node] = NULL;
+        open[s->node] = nullptr;
         if (s->kind != SAMPLE_ROLE || s->role != ROLE_LEADER) continue;
         all[count] = (struct leadership){s->time_ns, UINT64_MAX, s->term, s->node};
         open[s->node] = &all[count++];
@@ -405,17 +405,12 @@ static int fail_unknown_view_key(lua_State *L) {
 
 /* Pushes the view of s->checked_history. */
 static void view_push(lua_State *L) {
-    static const luaL_Reg methods[] = {{"ops", view_ops},
-                                       {"op", view_op},
-                                       {"faults", view_faults},
-                                       {"sides", view_sides},
-                                       {"leaders", view_leaders},
-                                       {"roles", view_roles},
-                                       {"judged", view_judged},
-                                       {"left_out", view_left_out},
-                                       {NULL, NULL}};
-    static const luaL_Reg of_view[] = {{"__len", view_length}, {NULL, NULL}};
-    static const luaL_Reg of_methods[] = {{"__index", fail_unknown_view_key}, {NULL, NULL}};
+    static const luaL_Reg methods[] = {
+        {"ops", view_ops},         {"op", view_op},       {"faults", view_faults}, {"sides", view_sides},
+        {"leaders", view_leaders}, {"roles", view_roles}, {"judged", view_judged}, {"left_out", view_left_out},
+        {nullptr, nullptr}};
+    static const luaL_Reg of_view[] = {{"__len", view_length}, {nullptr, nullptr}};
+    static const luaL_Reg of_methods[] = {{"__index", fail_unknown_view_key}, {nullptr, nullptr}};
     lua_newuserdatauv(L, 0, 0);
     luaL_newlib(L, of_view);
     luaL_newlib(L, methods);
@@ -467,7 +462,7 @@ uint32_t answered_operations(const struct history *h) {
 }
 
 void explain_offending_ops(const struct history *h, struct check_result *out) {
-    struct buffer text = {0};
+    struct buffer text = {};
     if (!out->ops_count) return;
     if (out->explanation) {
         buffer_printf(&text, "%s\n", out->explanation);
@@ -539,7 +534,7 @@ void script_check(struct script *s, int lua_index, const struct history *h, stru
     prng_seed(&s->check_prng, s->seed, STREAM_CHECK);
     if (script_protect(s, &s->check_prng, run_check_protected, &lua_index, &e))
         set_verdict(out, VERDICT_UNKNOWN, e.text);
-    s->checked_history = NULL;
+    s->checked_history = nullptr;
     free(s->checked_ops);
     explain_offending_ops(h, out);
     result_require_evidence(out);

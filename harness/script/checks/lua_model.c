@@ -129,7 +129,7 @@ static int init_protected(lua_State *L) {
     push_model_function(L, call->model, "init");
     int first = lua_gettop(L);
     lua_call(L, 0, LUA_MULTRET);
-    luaL_checkstack(L, LUA_MINSTACK, NULL);
+    luaL_checkstack(L, LUA_MINSTACK, nullptr);
     if (lua_gettop(L) < first) lua_pushnil(L);
     collect_states(L, call->model, first);
     call->next = intern_set(L, call->model);
@@ -144,7 +144,7 @@ static void step_from(lua_State *L, const struct model_call *call, uint32_t memb
     state_push(L, history_text_bytes(m->states, member));
     push_model_op(L, m, call->h, call->op, true);
     lua_call(L, 2, LUA_MULTRET);
-    luaL_checkstack(L, LUA_MINSTACK, NULL);
+    luaL_checkstack(L, LUA_MINSTACK, nullptr);
     int results = lua_gettop(L) - base;
     if (results == 0) script_fail_at(L, 0, "step returned nothing; it must return true and the new state, or false");
     if (!lua_toboolean(L, base + 1)) return;
@@ -194,7 +194,7 @@ static int model_initial_state(void *context, uint64_t deadline_ns, uint64_t mem
     s->limits.deadline_ns = deadline_ns;
     if (s->limits.memory_max > memory_bytes_max / MEMORY_DIVISOR)
         s->limits.memory_max = (size_t)(memory_bytes_max / MEMORY_DIVISOR);
-    struct model_call call = {0};
+    struct model_call call = {};
     int failed = call_model(m, init_protected, &call, e);
     *state = call.next;
     return failed;
@@ -325,7 +325,7 @@ static int load_model_protected(lua_State *L) {
 }
 
 struct script *script_load_model(const char *name, struct bytes text, struct error *e) {
-    return script_load_with(name, text, NULL, load_model_protected, e);
+    return script_load_with(name, text, nullptr, load_model_protected, e);
 }
 
 static int read_optional_fields_protected(lua_State *L) {
@@ -348,7 +348,7 @@ void script_check_model(struct script *s, int lua_index, const struct history *h
                                   .step = model_step,
                                   .print_state = model_print_state,
                                   .memory_bytes = model_memory_bytes};
-    struct model_call call = {0};
+    struct model_call call = {};
     struct error e = {""};
     size_t memory_max = s->limits.memory_max;
     if (call_model(&m, read_optional_fields_protected, &call, &e)) {

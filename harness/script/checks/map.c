@@ -124,7 +124,7 @@ static void push_record(lua_State *L, struct history *h, struct record_text r) {
         record_each(r, set_part, &(struct record_table){L, h, kind == RECORD_LIST ? 0 : -1});
     } else if (bytes_equal(r.raw, bytes_str("true")) || bytes_equal(r.raw, bytes_str("false"))) {
         lua_pushboolean(L, r.raw.data[0] == 't');
-    } else if (r.raw.data[0] == '"' && !history_value_parse(h, r.raw, &string, NULL)) {
+    } else if (r.raw.data[0] == '"' && !history_value_parse(h, r.raw, &string, nullptr)) {
         struct bytes text = history_text_bytes(h, string.string);
         lua_pushlstring(L, (const char *)text.data, text.size);
     } else {
@@ -136,7 +136,7 @@ static void push_record(lua_State *L, struct history *h, struct record_text r) {
 
 /* Gives the operation on the stack all fields of its events. In `record`, those of the completion win. */
 static void add_records(lua_State *L, struct history *h, uint32_t op) {
-    const struct op_origin *o = h->origin ? &h->origin->ops[op] : NULL;
+    const struct op_origin *o = h->origin ? &h->origin->ops[op] : nullptr;
     for (int merged = 0; merged < 2; merged++) {
         struct record_table table = {L, h, -1};
         lua_newtable(L);
@@ -186,7 +186,7 @@ static int load_map_protected(lua_State *L) {
 }
 
 int script_map_history(const char *name, struct bytes text, struct history *h, struct error *e) {
-    struct map_call call = {.script = script_load_with(name, text, NULL, load_map_protected, e), .h = h, .e = e};
+    struct map_call call = {.script = script_load_with(name, text, nullptr, load_map_protected, e), .h = h, .e = e};
     if (!call.script) return -1;
     prng_seed(&call.script->check_prng, call.script->seed, STREAM_CHECK);
     int rc = history_edit(h, map_operation, &call, e);

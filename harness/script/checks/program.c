@@ -68,11 +68,11 @@ static FILE *write_history(const struct program_check *k, uint64_t deadline_ns) 
     char *path = xformat("%s/harrow-check-XXXXXX", temporary_folder());
     int fd = mkostemp(path, O_CLOEXEC);
     if (fd >= 0) unlink(path);
-    FILE *file = fd < 0 ? NULL : fdopen(fd, "w");
+    FILE *file = fd < 0 ? nullptr : fdopen(fd, "w");
     int error = file ? 0 : errno;
     free(path);
 
-    struct buffer chunk = {0};
+    struct buffer chunk = {};
     for (uint32_t i = 0; i < k->count && !error; i++) {
         put_operation(&chunk, k->h, k->ops[i], i + 1);
         if (chunk.size < CHUNK_BYTES && i + 1 < k->count) continue;
@@ -85,7 +85,7 @@ static FILE *write_history(const struct program_check *k, uint64_t deadline_ns) 
     if (!error && (fflush(file) || lseek(fd, 0, SEEK_SET) < 0)) error = errno;
     if (error && file) fclose(file);
     errno = error;
-    return error ? NULL : file;
+    return error ? nullptr : file;
 }
 
 static struct bytes trimmed(struct bytes text) {
@@ -117,7 +117,7 @@ static void give_up(const struct program_check *k, const struct program_result *
     struct bytes output = trimmed(bytes_of(r->output.data, r->output.size));
     struct bytes errors = trimmed(bytes_of(r->errors.data, r->errors.size));
     struct bytes shown = errors.size ? errors : output;
-    struct buffer detail = {0}, explanation = {0};
+    struct buffer detail = {}, explanation = {};
     buffer_printf(&detail, "the check program %s", why);
     if (shown.size) {
         const uint8_t *newline = memrchr(shown.data, '\n', shown.size), *last = newline ? newline + 1 : shown.data;
@@ -187,7 +187,7 @@ static void take_violation(const struct program_check *k, const json_t *answer) 
         if (is_named[i + 1]) out->ops[out->ops_count++] = k->ops[i];
     free(is_named);
 
-    struct buffer cause = {0};
+    struct buffer cause = {};
     text_excerpt(trimmed(bytes_str(json_text_at(answer, "cause"))), SIZE_MAX, &cause);
     if (cause.size) result_cause(out, CAUSE_VIOLATION, buffer_text(&cause));
     buffer_free(&cause);
@@ -199,7 +199,7 @@ static void take_answer(const struct program_check *k, const json_t *answer, enu
     if (!message.size && verdict != VERDICT_VALID) message = trimmed(bytes_str(json_text_at(answer, "cause")));
     if (!message.size && verdict != VERDICT_VALID) message = bytes_str("the check program gave no reason");
 
-    struct buffer detail = {0}, explanation = {0};
+    struct buffer detail = {}, explanation = {};
     size_t line_size = strcspn((const char *)message.data, "\n");
     text_excerpt(bytes_of(message.data, line_size < message.size ? line_size : message.size), LINE_BYTES_MAX, &detail);
     out->detail = buffer_text(&detail);
@@ -215,7 +215,7 @@ static void take_answer(const struct program_check *k, const json_t *answer, enu
 
 static int read_answer(const struct program_check *k, const struct buffer *output, struct error *e) {
     enum verdict verdict = VERDICT_UNKNOWN;
-    json_t *answer = json_loadb((const char *)output->data, output->size, JSON_REJECT_DUPLICATES, NULL);
+    json_t *answer = json_loadb((const char *)output->data, output->size, JSON_REJECT_DUPLICATES, nullptr);
     int failed = json_is_object(answer)
                      ? require_answer(k, answer, &verdict, e)
                      : error_set(e, "must print one JSON object, such as {\"verdict\":\"valid\"}, and nothing else");

@@ -31,7 +31,7 @@ static _Noreturn void execute(const struct program_call *c, const char *path, co
     setpgid(0, 0);
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     signal(SIGPIPE, SIG_DFL);
-    sigprocmask(SIG_SETMASK, &none, NULL);
+    sigprocmask(SIG_SETMASK, &none, nullptr);
     if (getppid() == parent && dup2(c->input, STDIN_FILENO) >= 0 && dup2(s->output, STDOUT_FILENO) >= 0 &&
         dup2(s->errors, STDERR_FILENO) >= 0 && chdir(c->directory) == 0)
         execve(path, (char *const *)(uintptr_t)c->argv, environ);
@@ -44,7 +44,7 @@ static char *find_executable(const struct program_call *c, struct error *e) {
     const char *name = c->argv[0];
     if (!is_folder(c->directory)) {
         error_set(e, "its directory %s does not exist", c->directory);
-        return NULL;
+        return nullptr;
     }
     char *given = strchr(name, '/') && *name != '/' ? xformat("%s/%s", c->directory, name) : xstrdup(name);
     char *path = program_find(given), here[PATH_MAX];
@@ -67,7 +67,7 @@ static size_t size_of(int fd) {
 static void await_end(const struct program_call *c, const struct streams *s, pid_t pid, struct program_result *out) {
     uint64_t start_ns = monotonic_ns(), interrupted_ns = 0;
     while (out->end == PROGRAM_ENDED) {
-        siginfo_t ended = {0};
+        siginfo_t ended = {};
         bool has_ended = waitid(P_PID, (id_t)pid, &ended, WEXITED | WNOHANG | WNOWAIT) || ended.si_pid;
         uint64_t now_ns = monotonic_ns();
         if (!interrupted_ns && c->interrupts && *c->interrupts) interrupted_ns = now_ns;
@@ -80,7 +80,7 @@ static void await_end(const struct program_call *c, const struct streams *s, pid
         else if (interrupted_ns && now_ns - interrupted_ns >= NS_PER_S)
             out->end = PROGRAM_INTERRUPTED;
         else /* a twentieth of the time so far */
-            poll(NULL, 0, (int)MIN(1 + (now_ns - start_ns) / (20 * NS_PER_MS), PAUSE_MS_MAX));
+            poll(nullptr, 0, (int)MIN(1 + (now_ns - start_ns) / (20 * NS_PER_MS), PAUSE_MS_MAX));
     }
     kill(-pid, SIGKILL);
     kill(pid, SIGKILL); /* it may have left its group */

@@ -129,7 +129,7 @@ static void write_table(lua_State *L, int at, struct buffer *out, const char *wh
         script_fail_at(L, 0, "%s has more than %d levels of nested tables; does a table contain itself?", what,
                        STATE_DEPTH_MAX);
     }
-    luaL_checkstack(L, 6, NULL);
+    luaL_checkstack(L, 6, nullptr);
     if (lua_getmetatable(L, at) && !pop_is_known_metatable(L)) {
         script_fail_at(L, 0, "%s contains a table with a metatable; only plain data is allowed", what);
     }
@@ -189,14 +189,14 @@ static lua_Number read_float(struct reader *r) {
 }
 
 static void push_value(lua_State *L, struct reader *r) {
-    luaL_checkstack(L, 4, NULL);
+    luaL_checkstack(L, 4, nullptr);
     enum tag tag = (enum tag)read_u8(r);
     switch (tag) {
     case TAG_NIL: lua_pushnil(L); return;
     case TAG_FALSE:
     case TAG_TRUE: lua_pushboolean(L, tag == TAG_TRUE); return;
     case TAG_INTEGER: lua_pushinteger(L, (lua_Integer)read_u64(r)); return;
-    case TAG_NULL: lua_pushlightuserdata(L, NULL); return;
+    case TAG_NULL: lua_pushlightuserdata(L, nullptr); return;
     case TAG_EXACT_NUMBER: number_push(L, read_bytes(r)); return;
     case TAG_FLOAT: lua_pushnumber(L, read_float(r)); return;
     case TAG_STRING: {
@@ -304,7 +304,7 @@ static void print_serialized_value(struct reader *r, bool as_key, struct buffer 
 
 void state_print(struct bytes state, struct buffer *out) {
     struct reader r = {.data = state.data, .size = state.size};
-    struct buffer text = {0};
+    struct buffer text = {};
     print_serialized_value(&r, false, &text);
     bool cut = text.size > STATE_PRINT_BYTES_MAX;
     size_t size = cut ? STATE_PRINT_BYTES_MAX : text.size;

@@ -13,11 +13,11 @@
 
 bool script_is_experiment(const char *path) {
     static const char *const versions[] = {"chaos-mesh.org/v1alpha1", "litmuschaos.io/v1alpha1"};
-    struct buffer text = {0};
+    struct buffer text = {};
     bool found = false;
     if (lua_bundle_is_experiment(path) && file_read(path, SCRIPT_SOURCE_BYTES_MAX, &text) == 0 && text.size)
         for (size_t i = 0; i < sizeof versions / sizeof *versions; i++)
-            found |= memmem(text.data, text.size, versions[i], strlen(versions[i])) != NULL;
+            found |= memmem(text.data, text.size, versions[i], strlen(versions[i])) != nullptr;
     buffer_free(&text);
     return found;
 }
@@ -29,7 +29,7 @@ int experiment_wrap(const char *path, struct buffer *content, struct error *e) {
         return error_set(e, "%s: an experiment can have at most %zu bytes", path, EXPERIMENT_BYTES_MAX);
     if (lua_source(&yaml, &encoding)) return error_set(e, "%s %s", path, encoding.text);
 
-    struct buffer text = {0};
+    struct buffer text = {};
     buffer_printf(&text, "-- harrow translates this experiment into a scenario, which `harrow draw` prints.");
     lua_bundle_append(&text, WRAPPED_FILE, yaml);
     buffer_free(content);
@@ -108,4 +108,4 @@ const luaL_Reg experiments_core[] = {{"yaml_events", yaml_events},
                                      {"fail_in", fail_in},
                                      {"note", add_note},
                                      {"end_main_phase", end_main_phase},
-                                     {NULL, NULL}};
+                                     {nullptr, nullptr}};

@@ -28,7 +28,7 @@ struct check_program check_program_read(lua_State *L, int at) {
         lua_pop(L, 1);
     }
     lua_pop(L, 1);
-    argv[count] = NULL;
+    argv[count] = nullptr;
     out.argv = argv;
 
     fields_seconds(&f, "timeout", 0.001, RUN_MAX_S, &out.timeout_ns);
@@ -42,7 +42,7 @@ static const char *find_directory(struct script *s, const char *given) {
     const char *stored = json_string_at(s->load.options->generated, "check_directory");
     if (stored && access(s->name, F_OK) != 0) return script_keep(s, stored);
 
-    char *own = *given == '/' ? NULL : absolute_folder_of(s->name), real[PATH_MAX];
+    char *own = *given == '/' ? nullptr : absolute_folder_of(s->name), real[PATH_MAX];
     char *path = xformat("%s%s", own ? own : "", given);
     const char *directory = script_keep(s, realpath(path, real) ? real : path);
     free(path);

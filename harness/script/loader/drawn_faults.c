@@ -14,7 +14,7 @@ static int is_sparse(lua_State *L) {
     return 1;
 }
 
-const luaL_Reg drawn_faults_core[] = {{"uses_anything", note_use}, {"is_sparse", is_sparse}, {NULL, NULL}};
+const luaL_Reg drawn_faults_core[] = {{"uses_anything", note_use}, {"is_sparse", is_sparse}, {nullptr, nullptr}};
 
 /* Pushes the text, or nil. The draw has its own random numbers, so that the rest of the scenario
  * gets the same ones when its text already has the result. */

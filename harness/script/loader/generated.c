@@ -66,4 +66,4 @@ static int push_seed(lua_State *L) {
 }
 
 const luaL_Reg generated_core[] = {
-    {"seed", push_seed}, {"generate_scenario", generate_scenario}, {"has_sets", has_sets}, {NULL, NULL}};
+    {"seed", push_seed}, {"generate_scenario", generate_scenario}, {"has_sets", has_sets}, {nullptr, nullptr}};

@@ -16,7 +16,7 @@ const struct script_options *load_options(lua_State *L, const char *function) {
 }
 
 static const char *take_set_option(struct script *s, const char *name) {
-    const char *value = NULL;
+    const char *value = nullptr;
     for (size_t i = 0; i < s->load.options->sets_count; i++) {
         if (strcmp(s->load.options->sets[i].key, name) != 0) continue;
         s->load.sets_used[i] = true;
@@ -26,7 +26,7 @@ static const char *take_set_option(struct script *s, const char *name) {
 }
 
 const char *params_take_override(struct script *s, const char *name) {
-    return json_object_get(s->load.params, name) ? NULL : take_set_option(s, name);
+    return json_object_get(s->load.params, name) ? nullptr : take_set_option(s, name);
 }
 
 void script_quote_sets(const struct script_set *sets, size_t count, struct error *e) {
@@ -164,7 +164,7 @@ static int query_support(lua_State *L) {
  *| @example nodes = nodes_of(3) and 3 or 5 */
 static int describe_nodes(lua_State *L) {
     const struct script_options *o = load_options(L, "nodes_of");
-    struct third_party_outline nodes[NODES_MAX] = {0};
+    struct third_party_outline nodes[NODES_MAX] = {};
     lua_Integer size = lua_tointeger(L, 1);
     lua_pushnil(L);
     if (size < 1 || size > MEMBERS_MAX) return 1;
@@ -215,7 +215,7 @@ static void override_field(lua_State *L, int table, const struct setting_row *ro
 
 void params_override_settings(lua_State *L, int table) {
     EACH_SETTING(row) {
-        const char *text = row->not_settable ? NULL : params_take_override(script_of(L), row->name);
+        const char *text = row->not_settable ? nullptr : params_take_override(script_of(L), row->name);
         if (text) override_field(L, table, row, text);
     }
 }
@@ -250,7 +250,7 @@ static void refuse_unused_set_options(lua_State *L) {
         if (s->load.sets_used[i]) continue;
         const char *key = s->load.options->sets[i].key, *dot = strrchr(key, '.');
         const char *nearest = nearest_name(dot ? dot + 1 : key, names, count); /* network.latency is set as latency */
-        if (s->load.options->unknown_key) *s->load.options->unknown_key = (struct unknown_key){key, nearest != NULL};
+        if (s->load.options->unknown_key) *s->load.options->unknown_key = (struct unknown_key){key, nearest != nullptr};
         if (nearest) script_fail_at(L, 0, "--set %s: there is no such parameter; did you mean '%s'?", key, nearest);
         script_fail_at(L, 0,
                        "--set %s: there is no such parameter. The parameters are: %s, and the fields that "
@@ -337,7 +337,7 @@ void params_add_choices(lua_State *L, int at) {
         if (lua_type(L, -2) != LUA_TSTRING || !lua_istable(L, -1))
             script_fail(L, "drawn: expected the choices as in { faults = { kill = true } }");
 
-    json_t *all = s->scenario.choices_json ? json_loads(s->scenario.choices_json, 0, NULL) : json_object();
+    json_t *all = s->scenario.choices_json ? json_loads(s->scenario.choices_json, 0, nullptr) : json_object();
     for (lua_pushnil(L); lua_next(L, at); lua_pop(L, 1)) {
         json_t *names = json_object();
         for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1))
@@ -385,7 +385,7 @@ static size_t between_length(const uint8_t *at, const uint8_t *end) {
 }
 
 static char *replace_betweens(const struct script *s, struct bytes text) {
-    struct buffer out = {0};
+    struct buffer out = {};
     size_t next = 0, skip = 0;
     int line = 1;
     for (const uint8_t *at = text.data, *end = at + text.size; at < end; line += *at++ == '\n') {
@@ -410,13 +410,13 @@ char *script_drawn_text(const struct script *s, struct bytes text) {
         return xformat("%.*s", (int)text.size, (const char *)text.data);
     if (!k->drawn_faults) return k->drawn ? xstrdup(k->drawn) : replace_betweens(s, text);
 
-    (void)lua_source(&text, NULL); /* what it skips is allowed only at the start of a file */
+    (void)lua_source(&text, nullptr); /* what it skips is allowed only at the start of a file */
     char *rest = k->drawn ? xstrdup(k->drawn) : replace_betweens(s, text);
-    char *whole = rest ? xformat("%s%s", k->drawn_faults, rest) : NULL;
+    char *whole = rest ? xformat("%s%s", k->drawn_faults, rest) : nullptr;
     free(rest);
     return whole;
 }
 
-const luaL_Reg params_globals[] = {
-    {"param", declare_param},  {"supports", query_support}, {"nodes_of", describe_nodes}, {"between", draw_between},
-    {"in_turn", take_in_turn}, {"given", given_text},       {"drawn", run_drawn_text},    {NULL, NULL}};
+const luaL_Reg params_globals[] = {{"param", declare_param},  {"supports", query_support}, {"nodes_of", describe_nodes},
+                                   {"between", draw_between}, {"in_turn", take_in_turn},   {"given", given_text},
+                                   {"drawn", run_drawn_text}, {nullptr, nullptr}};

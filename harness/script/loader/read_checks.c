@@ -23,7 +23,7 @@ _Noreturn static void fail_unknown_name(lua_State *L, const char *prefix, const 
                                         const char *(*name_at)(size_t i)) {
     const char *names[CANDIDATE_NAMES_MAX];
     size_t count = 0;
-    while (count < CANDIDATE_NAMES_MAX && (names[count] = name_at(count)) != NULL) count++;
+    while (count < CANDIDATE_NAMES_MAX && (names[count] = name_at(count)) != nullptr) count++;
     const char *nearest = nearest_name(name, names, count);
     if (nearest) script_fail(L, "%s '%s'; did you mean '%s'?", prefix, name, nearest);
     script_fail(L, "%s '%s'; `harrow models` lists them", prefix, name);
@@ -32,13 +32,13 @@ _Noreturn static void fail_unknown_name(lua_State *L, const char *prefix, const 
 static const char *model_name_at(size_t i) {
     size_t count;
     const struct model *const *all = models_all(&count);
-    return i < count ? model_name(all[i]) : NULL;
+    return i < count ? model_name(all[i]) : nullptr;
 }
 
 static const char *checker_name_at(size_t i) {
     size_t count;
     const struct checker *all = checkers_all(&count);
-    return i < count ? all[i].name : NULL;
+    return i < count ? all[i].name : nullptr;
 }
 
 /*| @function linearizable(model?) -> Check
@@ -93,7 +93,7 @@ static void require_consistency_model(lua_State *L, const struct checker *c, con
 static void append_option(struct fields *f, const struct model_option *option) {
     lua_State *L = f->L;
     char *field = arena_copy(&script_of(L)->arena, option->name, strlen(option->name) + 1);
-    for (char *dash; (dash = strchr(field, '-')) != NULL;) *dash = '_';
+    for (char *dash; (dash = strchr(field, '-')) != nullptr;) *dash = '_';
     if (!fields_any(f, field)) return;
     if (lua_isboolean(L, -1)) {
         lua_pushstring(L, lua_toboolean(L, -1) ? "yes" : "no");
@@ -132,9 +132,9 @@ void checks_keep_models(lua_State *L, const char *out[WORKLOAD_CHECKS_MAX]) {
     if (count > WORKLOAD_CHECKS_MAX) script_fail(L, "generator: there can be at most %u checks", WORKLOAD_CHECKS_MAX);
     for (lua_Integer i = 0; i < count; i++) {
         lua_rawgeti(L, -1, i + 1);
-        const struct checker *c = lua_type(L, -1) == LUA_TSTRING ? checker_find(lua_tostring(L, -1)) : NULL;
+        const struct checker *c = lua_type(L, -1) == LUA_TSTRING ? checker_find(lua_tostring(L, -1)) : nullptr;
         if (!c) script_fail(L, "generator: there is no check %s; `harrow models` lists them", describe_value(L, -1));
-        out[i] = checks_keep_model(L, lua_tostring(L, -1), NULL);
+        out[i] = checks_keep_model(L, lua_tostring(L, -1), nullptr);
         lua_pop(L, 1);
     }
 }
@@ -143,12 +143,12 @@ void checks_keep_models(lua_State *L, const char *out[WORKLOAD_CHECKS_MAX]) {
 static int new_named_check(lua_State *L) {
     const struct checker *checker = checker_find(lua_tostring(L, 1));
     if (!checker) fail_unknown_name(L, "check: there is no check", lua_tostring(L, 1), checker_name_at);
-    const char *consistency = NULL;
+    const char *consistency = nullptr;
     lua_pushvalue(L, 1);
     if (lua_istable(L, 2)) {
         struct fields f = fields_of(L, 2, "check");
         const struct model_option *option;
-        for (size_t i = 0; (option = checker_option(checker, i)) != NULL; i++)
+        for (size_t i = 0; (option = checker_option(checker, i)) != nullptr; i++)
             if (option != &consistency_option && option != &time_unit_option) append_option(&f, option);
         bool asked = lua_getfield(L, 2, "consistency") != LUA_TNIL;
         lua_pop(L, 1);
@@ -189,7 +189,7 @@ static int new_lua_check(lua_State *L) {
     bool is_program = type == LUA_TTABLE && lua_getfield(L, 2, "argv") != LUA_TNIL;
     lua_settop(L, 2);
     if (named && !is_program) return new_named_check(L);
-    struct check_program program = is_program ? check_program_read(L, 2) : (struct check_program){0};
+    struct check_program program = is_program ? check_program_read(L, 2) : (struct check_program){};
     push_new_check(L, CHECK_LUA, script_keep(script_of(L), lua_tostring(L, 1)))->program = program;
     lua_pushvalue(L, 2);
     lua_setiuservalue(L, -2, 1);
@@ -504,7 +504,8 @@ static int new_service_check(lua_State *L) {
 }
 
 void checks_open(lua_State *L) {
-    static const luaL_Reg functions[] = {{"linearizable", new_linearizable}, {"check", new_lua_check}, {NULL, NULL}};
+    static const luaL_Reg functions[] = {
+        {"linearizable", new_linearizable}, {"check", new_lua_check}, {nullptr, nullptr}};
     luaL_setfuncs(L, functions, 0);
     for (enum service_kind kind = 0; kind < SERVICE_KINDS; kind++) {
         lua_pushinteger(L, kind);
@@ -559,11 +560,12 @@ static bool add_checks_of_lua_workload(lua_State *L) {
     modules_push_field(L, "harness/script/generators/generator_run.lua", "checks_of");
     lua_pushvalue(L, -2);
     lua_call(L, 1, 1);
-    const char *models[WORKLOAD_CHECKS_MAX] = {lua_isnil(L, -1) ? NULL : "linearizable"}; /* unless it names others */
+    const char *models[WORKLOAD_CHECKS_MAX] = {lua_isnil(L, -1) ? nullptr
+                                                                : "linearizable"}; /* unless it names others */
     checks_keep_models(L, models);
     lua_pop(L, 1);
     for (uint32_t i = 0; i < WORKLOAD_CHECKS_MAX && models[i]; i++) add_check_named(script_of(L), models[i]);
-    return models[0] != NULL;
+    return models[0] != nullptr;
 }
 
 /* Pops an element of `checks` and adds it. A workload such as bank {} stands for its default checks. */

@@ -320,7 +320,7 @@ void scenario_read(lua_State *L) {
     fields_count(&f, "min_ops", 0, 1000000000, &out->min_ops);
     workload_read(&f);
     operations_read(&f);
-    out->lists_operations = s->workload.listed != NULL;
+    out->lists_operations = s->workload.listed != nullptr;
     out->rate_unused = out->lists_operations && params_take_override(s, "rate");
     fields_boolean(&f, "stable", &out->world.stable);
     /* A list of operations says exactly what the clients send. */

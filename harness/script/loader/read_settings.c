@@ -31,7 +31,7 @@ static void read_region_names(struct fields *f, struct regions *r) {
 }
 
 static const char *region_hint(lua_State *L, const struct regions *r, const char *typed) {
-    const char *names[REGIONS_MAX] = {0};
+    const char *names[REGIONS_MAX] = {};
     for (uint32_t i = 0; i < r->count; i++) {
         if (strcmp(r->name[i], typed) == 0) return "";
         names[i] = r->name[i];

@@ -58,7 +58,7 @@ bool tests_workload_push_default(lua_State *L) {
 
 /* Returns the call that a shrunk scenario repeats. */
 static const char *source_of(struct script *s, const struct tests_config *c) {
-    struct buffer text = {0};
+    struct buffer text = {};
     buffer_printf(&text, "tests { pause = %.14g%s%s", ns_to_seconds(c->pause_ns), c->is_sparse ? ", sparse = true" : "",
                   *c->template ? ", template = \"" : "");
     for (const char *at = c->template; *at; at++)

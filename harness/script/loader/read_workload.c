@@ -156,7 +156,7 @@ static void set_read_share(lua_State *L, struct workload_config *c, double share
     if (!(kind->functions >> OP_READ & 1))
         script_fail_at(L, 0, "--set read_share: the workload %s has no operation `read`", kind->name);
     c->weights[OP_READ] = 0;
-    if (!memcmp(c->weights, (uint32_t[OP_CUSTOM]){0}, sizeof c->weights))
+    if (!memcmp(c->weights, (uint32_t[OP_CUSTOM]){}, sizeof c->weights))
         memcpy(c->weights, kind->weights, sizeof c->weights);
     for (size_t op = 0; op < OP_CUSTOM; op++) others += op == OP_READ ? 0 : c->weights[op];
     for (size_t op = 0; op < OP_CUSTOM; op++)
@@ -167,7 +167,7 @@ static void set_read_share(lua_State *L, struct workload_config *c, double share
 static void fit_default_mix(struct script *s, struct workload_config *c, bool is_default) {
     const struct target *t = s->scenario.target;
     if (!is_default || c->kind != WORKLOAD_REGISTER || !t || !t->file || target_has_operation(t, "cas")) return;
-    if (!memcmp(c->weights, (uint32_t[OP_CUSTOM]){0}, sizeof c->weights))
+    if (!memcmp(c->weights, (uint32_t[OP_CUSTOM]){}, sizeof c->weights))
         memcpy(c->weights, workload_kinds[c->kind].weights, sizeof c->weights);
     s->scenario.omits_cas = c->weights[OP_CAS] > 0;
     c->weights[OP_WRITE] += c->weights[OP_CAS];
@@ -185,7 +185,7 @@ static void read_c_workload(struct fields *f, const struct workload_config *w, u
     if (read_set_number(f->L, "keys", 1, WORKLOAD_KEYS_MAX, true, &value)) c->keys = (uint32_t)value;
     if (read_set_number(f->L, "start", 0, START_MAX_S, false, &value)) c->start_ns = (uint64_t)(value * 1e9 + 0.5);
     if (read_set_number(f->L, "read_share", 0, 1, false, &value)) set_read_share(f->L, c, value);
-    fit_default_mix(s, c, !memcmp(w->weights, (uint32_t[OP_CUSTOM]){0}, sizeof w->weights));
+    fit_default_mix(s, c, !memcmp(w->weights, (uint32_t[OP_CUSTOM]){}, sizeof w->weights));
     if (read_set_number(f->L, "conflict", 0, 1, false, &value)) {
         if (c->zipf_permille) script_fail_at(f->L, 0, "--set conflict cannot be combined with keys_by = \"zipf\"");
         c->own_keys = true;
@@ -226,7 +226,7 @@ static double override_option(lua_State *L, const char *name, double low, double
 void features_read(struct fields *f) {
     lua_State *L = f->L;
     for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 2)) {
-        const char *name = luaL_tolstring(L, -1, NULL);
+        const char *name = luaL_tolstring(L, -1, nullptr);
         const struct capability *row = capability_of_feature(name);
         if (!row) fields_fail(f, "needs", "needs: a list has features such as \"txn:range\", but not '%s'", name);
         script_of(L)->scenario.features |= row->bit;

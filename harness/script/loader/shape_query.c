@@ -42,7 +42,7 @@ static int describe_shape(lua_State *L) {
     lua_Integer nodes = luaL_checkinteger(L, 1);
     if (!t || nodes < 1 || nodes > MEMBERS_MAX) return 0;
 
-    struct declared_shape declared = {0};
+    struct declared_shape declared = {};
     struct error e;
     int failed = declared_shape_open(&declared, t->file, t->spec, (uint32_t)nodes, 0, &e);
     struct shape shape = declared.shape;
@@ -52,4 +52,4 @@ static int describe_shape(lua_State *L) {
     return 1;
 }
 
-const luaL_Reg shape_query_core[] = {{"shape_of", describe_shape}, {NULL, NULL}};
+const luaL_Reg shape_query_core[] = {{"shape_of", describe_shape}, {nullptr, nullptr}};

@@ -16,7 +16,7 @@ static void read_pairs(const struct fields *f, struct target_settings *out) {
     for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 2)) {
         if (lua_type(L, -2) != LUA_TSTRING || !(lua_isstring(L, -1) || lua_isboolean(L, -1)))
             fields_fail(f, "settings", "settings: expected names with values, as in { snapshot_count = 20 }");
-        const char *name = lua_tostring(L, -2), *value = luaL_tolstring(L, -1, NULL);
+        const char *name = lua_tostring(L, -2), *value = luaL_tolstring(L, -1, nullptr);
         if (!third_party_is_setting_name(name, strlen(name)) || strchr(value, ':'))
             fields_fail(f, "settings", "settings: %s=%s: a name has only letters, digits and _, and a value no colon",
                         name, value);
@@ -40,7 +40,7 @@ static void note_setting(struct script *s, const char *name) {
 static int choose_target(struct script *s, const struct target_settings *settings, struct error *e) {
     const struct script_options *o = s->load.options;
     if (!o->use_settings) return 0;
-    struct buffer text = {0};
+    struct buffer text = {};
     for (uint32_t i = 0; i < settings->count; i++)
         buffer_printf(&text, ":%s=%s", settings->items[i].key, settings->items[i].value);
     s->scenario.target = o->use_settings(o->target, text.size ? (const char *)text.data : "", e);
@@ -66,7 +66,7 @@ static void take_settings(const struct fields *f, struct target_settings *out) {
 }
 
 void target_settings_forget(lua_State *L) {
-    choose_target(script_of(L), &(struct target_settings){0}, &(struct error){""});
+    choose_target(script_of(L), &(struct target_settings){}, &(struct error){""});
 }
 
 void target_settings_read(struct fields *scenario) {
@@ -88,7 +88,7 @@ static int use_settings(lua_State *L) {
     luaL_checktype(L, 1, LUA_TTABLE);
     lua_settop(L, 1);
     struct fields f = fields_of(L, 1, "use_settings");
-    take_settings(&f, &(struct target_settings){0});
+    take_settings(&f, &(struct target_settings){});
     return 0;
 }
 
@@ -240,8 +240,8 @@ static int push_names(lua_State *L, const char *const *names, size_t size) {
  *| @example nemesis = every { when = choose(moments()), fault = process.kill("there") } */
 static int list_moments(lua_State *L) {
     const struct script_options *o = load_options(L, "moments");
-    bool only_changes = luaL_checkoption(L, 1, "all", (const char *const[]){"all", "change", NULL});
-    const char *names[MOMENTS_MAX] = {0};
+    bool only_changes = luaL_checkoption(L, 1, "all", (const char *const[]){"all", "change", nullptr});
+    const char *names[MOMENTS_MAX] = {};
     assert(o->moments_count <= MOMENTS_MAX);
     for (size_t i = 0; i < o->moments_count; i++)
         if (!only_changes ||
@@ -262,7 +262,7 @@ static int list_messages(lua_State *L) {
  * An image that they name is then fetched before the run, and a suite knows whether the target has them. */
 static int core_foresee(lua_State *L) {
     struct script *s = script_of(L);
-    const struct target *t = s->loaded ? NULL : s->load.options->given_target;
+    const struct target *t = s->loaded ? nullptr : s->load.options->given_target;
     if (!t) return 0;
 
     const char *settings = lua_pushfstring(L, ":%s", luaL_checkstring(L, 1));
@@ -283,7 +283,8 @@ static int core_target_implements(lua_State *L) {
     return 1;
 }
 
-const luaL_Reg target_core[] = {{"foresee", core_foresee}, {"target_implements", core_target_implements}, {NULL, NULL}};
+const luaL_Reg target_core[] = {
+    {"foresee", core_foresee}, {"target_implements", core_target_implements}, {nullptr, nullptr}};
 
 const luaL_Reg target_settings_globals[] = {{"use_settings", use_settings},
                                             {"varied_settings", list_varied_settings},
@@ -291,4 +292,4 @@ const luaL_Reg target_settings_globals[] = {{"use_settings", use_settings},
                                             {"moments", list_moments},
                                             {"message_names", list_messages},
                                             {"target_facts", describe_target},
-                                            {NULL, NULL}};
+                                            {nullptr, nullptr}};

@@ -72,7 +72,7 @@ static int core_words(lua_State *L) {
 static const struct target *application_of(lua_State *L) {
     const struct script *s = script_of(L);
     const struct target *t = s->scenario.target || s->loaded ? s->scenario.target : s->load.options->given_target;
-    return t && t->services.count ? t : NULL;
+    return t && t->services.count ? t : nullptr;
 }
 
 /* services(): returns { name =, nodes =, once =, spared =, suite =, has_leader =, has_shards =, is_member =,
@@ -114,7 +114,7 @@ static int core_node_names(lua_State *L) {
         uint32_t index = (uint32_t)node - 1;
         bool is_client = t && !service_of_node(&t->services, index);
         if (i > 1) *end++ = ' ';
-        end = stpcpy(end, is_client ? "clients" : services_node_name(t ? &t->services : NULL, index).text);
+        end = stpcpy(end, is_client ? "clients" : services_node_name(t ? &t->services : nullptr, index).text);
     }
     lua_pushlstring(L, text, (size_t)(end - text));
     return 1;
@@ -234,7 +234,7 @@ static int core_functions_about(lua_State *L) {
         string_append(text, sizeof text, "%s%s", i ? " or " : "", json_string_value(json_array_get(found, i)));
     json_decref(name);
     json_decref(found);
-    lua_pushstring(L, *text ? text : NULL);
+    lua_pushstring(L, *text ? text : nullptr);
     return 1;
 }
 
@@ -245,7 +245,7 @@ static int core_parameter_names(lua_State *L) {
     lua_settop(L, 1);
     lua_newtable(L);
     lua_insert(L, 1);
-    for (int i = 1; (name = lua_getlocal(L, NULL, i)) != NULL; i++) {
+    for (int i = 1; (name = lua_getlocal(L, nullptr, i)) != nullptr; i++) {
         lua_pushstring(L, name);
         lua_rawseti(L, 1, i);
     }
@@ -345,7 +345,7 @@ static void read_fault_field(struct fields *f, const struct fault_field *row, st
 }
 
 static struct awaited_moment moment_of_caller(const struct script *s) {
-    return s->nemeses.running ? s->nemeses.running->moment : (struct awaited_moment){0};
+    return s->nemeses.running ? s->nemeses.running->moment : (struct awaited_moment){};
 }
 
 /* Adds a note, once for each place in the scenario. It is for mistakes that released versions accepted. `hint` follows
@@ -374,7 +374,7 @@ static int core_warn(lua_State *L) {
 static int core_fallback(lua_State *L) {
     static const char *const kinds[] = {[FALLBACK_NOTE] = "note",       [FALLBACK_NO_LEADER] = "no leader",
                                         [FALLBACK_BLIND] = "blind",     [FALLBACK_ELECTION] = "election",
-                                        [FALLBACK_OMITTED] = "omitted", NULL};
+                                        [FALLBACK_OMITTED] = "omitted", nullptr};
     struct script *s = script_of(L);
     struct fallback fallback = {luaL_checkstring(L, 1), .kind = (uint8_t)luaL_checkoption(L, 3, "note", kinds)};
     lua_settop(L, 4);
@@ -393,7 +393,7 @@ static int core_loads_own(lua_State *L) {
 
 /* may_be_nil(option): returns whether the text of the scenario may give nil for `nodes`, `from` or `to`. */
 static int core_may_be_nil(lua_State *L) {
-    lua_pushboolean(L, script_of(L)->load.nil_options >> luaL_checkoption(L, 1, NULL, source_node_options) & 1);
+    lua_pushboolean(L, script_of(L)->load.nil_options >> luaL_checkoption(L, 1, nullptr, source_node_options) & 1);
     return 1;
 }
 
@@ -456,7 +456,7 @@ static int core_begin_fault(lua_State *L) {
     needs_ask(L, needs);
     needs_ask_pod_slots(L, &r.spec);
     struct script_place at =
-        s->cluster->history && s->cluster->history->keeps_tries ? script_error_place(s, L) : (struct script_place){0};
+        s->cluster->history && s->cluster->history->keeps_tries ? script_error_place(s, L) : (struct script_place){};
     if (at.line && strcmp(at.file, s->name) == 0) r.line = (uint32_t)at.line;
     r.continues = r.takes_over || nemesis_log_part(s, &r.spec);
     if (s->cluster->begin(s->cluster, r, &fault, &e)) {
@@ -735,7 +735,7 @@ void core_open(lua_State *L) {
                                          {"functions_about", core_functions_about},
                                          {"with_inherited", inherit_keys_for_lua},
                                          {"parameters", core_parameter_names},
-                                         {NULL, NULL}};
+                                         {nullptr, nullptr}};
     luaL_setfuncs(L, functions, 0);
     set_string(L, "nil_hint", nil_hint);
     lua_createtable(L, 0, FAULT_KINDS); /* core.colours maps each fault kind to its colour */

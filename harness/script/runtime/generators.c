@@ -20,7 +20,7 @@ struct generator_call { /* arguments and results of one protected call */
 /* Pushes a function of the driver. For a workload from the library, also turns off the counting of instructions, which
  * slows Lua down. */
 static void push_driver(lua_State *L, const struct lua_generator *g, const char *function) {
-    if (g->script->scenario.workload_source) lua_sethook(L, NULL, 0, 0);
+    if (g->script->scenario.workload_source) lua_sethook(L, nullptr, 0, 0);
     lua_rawgeti(L, LUA_REGISTRYINDEX, g->driver);
     lua_getfield(L, -1, function);
     lua_remove(L, -2);
@@ -86,7 +86,7 @@ static const char latest_operation_key, latest_function_key;
 static struct script_place operation_origin(lua_State *L, int at) {
     static const char *const fields[] = {"f", "key", "value"};
     int latest = lua_gettop(L) + 1;
-    luaL_checkstack(L, LUA_MINSTACK, NULL);
+    luaL_checkstack(L, LUA_MINSTACK, nullptr);
     bool is_latest = lua_rawgetp(L, LUA_REGISTRYINDEX, &latest_operation_key) == LUA_TTABLE;
     for (size_t i = 0; is_latest && i < sizeof fields / sizeof *fields; i++) {
         lua_getfield(L, latest, fields[i]);
@@ -97,7 +97,7 @@ static struct script_place operation_origin(lua_State *L, int at) {
     struct script_place found = origin_find(L, latest);
     if (!found.line) found = origin_of_value(L, -1);
     lua_settop(L, latest - 1);
-    return is_latest ? found : (struct script_place){0};
+    return is_latest ? found : (struct script_place){};
 }
 
 static void read_operation(lua_State *L, int at, struct lua_generator *g, struct history *h, struct gen_op *op) {
@@ -122,7 +122,7 @@ static void read_operation(lua_State *L, int at, struct lua_generator *g, struct
     lua_getfield(L, at, "time");
     op->intended_ns = (uint64_t)lua_tointeger(L, -1);
     lua_getfield(L, at, "composite");
-    op->recipe = lua_toboolean(L, -1) ? &g->base : NULL;
+    op->recipe = lua_toboolean(L, -1) ? &g->base : nullptr;
     op->scheduled = lua_getfield(L, at, "schedule") != LUA_TNIL;
     lua_pop(L, 7);
 }
@@ -166,7 +166,7 @@ static int adopt_protected(lua_State *L) {
     lua_pushinteger(L, call->context->process[op->client]);
     lua_call(L, 2, 0);
     lua_getfield(L, 2, "composite");
-    op->recipe = lua_toboolean(L, -1) ? &call->g->base : NULL;
+    op->recipe = lua_toboolean(L, -1) ? &call->g->base : nullptr;
     return 0;
 }
 
@@ -194,7 +194,7 @@ static const char *error_kind_name(enum error_kind kind) {
     case ERROR_MISMATCH: return "mismatch";
     case ERROR_WRONG_STEP: return "wrong step";
     case ERROR_NO_SUCH_STEP: return "no such step";
-    default: return NULL;
+    default: return nullptr;
     }
 }
 
@@ -206,7 +206,7 @@ static int step_protected(lua_State *L) {
     struct history *h = call->context->history;
     const struct gen_answer *answer = call->answer;
     struct gen_step *next = call->next;
-    uint64_t *step_end = map64_put(&call->g->script->workload.step_ends, call->client, &(bool){0});
+    uint64_t *step_end = map64_put(&call->g->script->workload.step_ends, call->client, &(bool){});
     lua_settop(L, 0);
     push_driver(L, call->g, "step");
     lua_pushinteger(L, (lua_Integer)call->client + 1);
@@ -248,9 +248,9 @@ static int call_driver(struct generator *g, const struct gen_context *c, struct 
     call->context = c;
     if (body != step_protected) call->g->announced = false;
     struct script *s = call->g->script;
-    s->workload.context = call->g == &s->workload.main ? c : NULL;
+    s->workload.context = call->g == &s->workload.main ? c : nullptr;
     int failed = script_protect(s, &call->g->prng, body, call, e);
-    s->workload.context = NULL;
+    s->workload.context = nullptr;
     return failed;
 }
 
@@ -293,7 +293,7 @@ static int driver_step(struct generator *g, const struct gen_context *c, uint32_
 }
 
 static int driver_stop(struct generator *g, const struct gen_context *c, struct error *e) {
-    return call_driver(g, c, &(struct generator_call){0}, stop_protected, e);
+    return call_driver(g, c, &(struct generator_call){}, stop_protected, e);
 }
 
 void generators_wrap(lua_State *L, struct lua_generator *g, enum script_stream stream) {
@@ -322,7 +322,7 @@ void generators_start(struct script *s) {
     if (s->scenario.world.tests.enabled) return; /* the world starts the commands */
     if (s->workload.is_lua) {
         s->scenario.workload = s->workload.listed ? s->workload.listed : &s->workload.main.base;
-        s->scenario.final_reads = s->workload.final.script ? &s->workload.final.base : NULL;
+        s->scenario.final_reads = s->workload.final.script ? &s->workload.final.base : nullptr;
     } else {
         s->scenario.last_calls = workload_new(&s->workload.config, s->seed);
         s->scenario.workload = s->workload.listed ? s->workload.listed : s->scenario.last_calls;
@@ -459,7 +459,7 @@ const luaL_Reg generators_core[] = {{"note_origin", core_note_origin},
                                     {"operation", core_fill_operation},
                                     {"free_clients", core_free_clients},
                                     {"copy_elements", core_copy_elements},
-                                    {NULL, NULL}};
+                                    {nullptr, nullptr}};
 
 struct listed_op {
     uint64_t at_ns;
@@ -518,7 +518,7 @@ static int list_take(struct generator *g, const struct gen_context *c, struct ge
 
 static struct listed_op read_listed_op(struct fields *scenario, uint32_t number, uint64_t previous_ns) {
     lua_State *L = scenario->L;
-    struct listed_op op = {0};
+    struct listed_op op = {};
     const char *text;
     int top = lua_gettop(L);
     struct fields f = fields_of(L, top, "operations"), element = fields_within(scenario, scenario->what);

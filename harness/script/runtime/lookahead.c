@@ -149,7 +149,7 @@ static int add_spares(lua_State *L) {
 }
 
 static void run_on_mock_cluster(struct script *s, struct outlook *found) {
-    static const struct membership_ops changeable = {0};
+    static const struct membership_ops changeable = {};
     static const struct world_ops ops = {.now_ns = now_ns,
                                          .wake_at = wake_at,
                                          .wake_at_moment = wake_at_moment,
@@ -168,11 +168,12 @@ static void run_on_mock_cluster(struct script *s, struct outlook *found) {
     s->cluster = &cluster;
     s->world = &a.world;
     s->history = cluster.history;
-    if (would_get_spares(&s->scenario)) (void)script_protect(s, &s->load.prng, add_spares, NULL, &(struct error){""});
+    if (would_get_spares(&s->scenario))
+        (void)script_protect(s, &s->load.prng, add_spares, nullptr, &(struct error){""});
     s->scenario.open_needs = 0;
     s->nemeses.looks_ahead = true;
     s->nemeses.stopped = false;
-    s->nemeses.notes = (struct notes){0};
+    s->nemeses.notes = (struct notes){};
     run_rounds(&a);
 
     notes_free(&s->nemeses.notes);
@@ -181,7 +182,7 @@ static void run_on_mock_cluster(struct script *s, struct outlook *found) {
 }
 
 struct outlook lookahead_run(struct script *s) {
-    struct outlook found = {0};
+    struct outlook found = {};
     if (!can_learn(s) && !has_unfinished_nemesis(s)) return found;
     struct script *saved = xmalloc(sizeof *saved);
     struct buffer heap = allocator_copy(s);
@@ -189,7 +190,7 @@ struct outlook lookahead_run(struct script *s) {
     *saved = *s;
     memcpy(nemeses, s->log.all.nemeses, s->scenario.nemeses * sizeof *nemeses);
     s->log = (struct script_log){.all.nemeses = nemeses, .declared = saved->log.declared, .waits = saved->log.waits};
-    saved->log.waits = (struct map64){0};
+    saved->log.waits = (struct map64){};
 
     run_on_mock_cluster(s, &found);
 

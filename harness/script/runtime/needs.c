@@ -83,7 +83,7 @@ static int core_declare(lua_State *L) {
 
 /* inherit(owner, parts): says that a fault or nemesis runs those of this list. Returns the owner. */
 static int core_inherit(lua_State *L) {
-    struct declaration d = {0};
+    struct declaration d = {};
     nemesis_log_built(L, 1);
     origin_record(L, 1);
     for (lua_Integer i = 1; lua_rawgeti(L, 2, i) != LUA_TNIL; i++, lua_pop(L, 1)) {
@@ -209,7 +209,7 @@ const luaL_Reg needs_core[] = {{"declare", core_declare},
                                {"lacks_spares", core_lacks_spares},
                                {"names_spare", core_names_spare},
                                {"too_few_nodes", core_too_few_nodes},
-                               {NULL, NULL}};
+                               {nullptr, nullptr}};
 
 /* Shrinking replaces the nemeses of a scenario by one timeline, lists the operations, and sets min_ops to 1. The files
  * of earlier releases do not say what the replaced nemeses needed, but they still build them. */

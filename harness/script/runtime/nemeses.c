@@ -23,7 +23,7 @@ static struct nemesis *running_nemesis(lua_State *L, const char *what) {
 static struct nemesis *nemesis_about_to_wait(lua_State *L, const char *what) {
     struct nemesis *n = running_nemesis(L, what);
     if (n->co != L) script_fail(L, "%s cannot be called in a coroutine; call it in the nemesis itself", what);
-    n->moment.name = NULL;
+    n->moment.name = nullptr;
     nemesis_log_wait(L);
     return n;
 }
@@ -156,7 +156,7 @@ int script_start(struct script *s, struct script_cluster *cluster, struct error 
     s->world = cluster->world;
     s->cluster = cluster;
     for (uint32_t i = 0; i < s->prints.early_count; i++) script_log(s, s->prints.early[i]);
-    return script_protect(s, &s->load.prng, start_nemeses_protected, NULL, e);
+    return script_protect(s, &s->load.prng, start_nemeses_protected, nullptr, e);
 }
 
 /* Counts a resume. Returns the text of an error if the nemesis is resumed so often that time hardly advances. */
@@ -171,7 +171,7 @@ static const char *count_resume(struct nemesis *n, uint64_t now_ns) {
                    ? "the nemesis loops with such short sleeps that time hardly advances: sleep at least 1e-6 seconds"
                    : "the nemesis loops without sleeping, so time cannot advance: add sleep(SECONDS)";
     }
-    return NULL;
+    return nullptr;
 }
 
 int script_wake(struct script *s, uint64_t tag, struct error *e) {
@@ -190,7 +190,7 @@ int script_wake(struct script *s, uint64_t tag, struct error *e) {
     n->sleeping = false;
     n->moment.node = (uint8_t)(tag >> WAKE_NODE_SHIFT);
     int count, status = lua_resume(n->co, s->L, n->started ? 0 : 1, &count);
-    s->nemeses.running = NULL;
+    s->nemeses.running = nullptr;
     n->started = true;
     if (status == LUA_YIELD && !s->limits.exhausted) {
         lua_pop(n->co, count);
@@ -397,8 +397,8 @@ const luaL_Reg nemesis_core[] = {{"await", core_await},
                                  {"leave_start", core_leave_start},
                                  {"jitter", core_jitter},
                                  {"parts_waiting", core_parts_waiting},
-                                 {NULL, NULL}};
+                                 {nullptr, nullptr}};
 
 const luaL_Reg nemesis_globals[] = {{"sleep", nemesis_sleep},     {"now", nemesis_now},
                                     {"spawn", nemesis_spawn},     {"expect", start_expectation},
-                                    {"sometimes", record_moment}, {NULL, NULL}};
+                                    {"sometimes", record_moment}, {nullptr, nullptr}};

@@ -34,7 +34,7 @@ void nemesis_log_free(struct script_log *log) {
 /* Returns the record of the running nemesis, or NULL: a generator can use a cluster object, too. */
 static struct nemesis_record *running_record(struct script *s) {
     const struct nemesis *n = s->nemeses.running;
-    return n && n->listed < s->scenario.nemeses ? &s->log.all.nemeses[n->listed] : NULL;
+    return n && n->listed < s->scenario.nemeses ? &s->log.all.nemeses[n->listed] : nullptr;
 }
 
 static void count_repetition(struct nemesis *n, uint32_t name) {
@@ -105,8 +105,8 @@ static void note_kind(lua_State *L, int at, bool used) {
     if (!lua_istable(L, at)) return;
     at = lua_absindex(L, at);
     lua_pushliteral(L, "name");
-    const char *name = lua_rawget(L, at) == LUA_TSTRING ? lua_tostring(L, -1) : NULL;
-    const json_t *known = name ? json_object_get(s->log.kinds, name) : NULL;
+    const char *name = lua_rawget(L, at) == LUA_TSTRING ? lua_tostring(L, -1) : nullptr;
+    const json_t *known = name ? json_object_get(s->log.kinds, name) : nullptr;
     bool has_room = name && json_object_size(s->log.kinds) < KINDS_MAX;
     if (known ? used && json_is_false(known) : has_room) {
         if (!s->log.kinds) s->log.kinds = json_object();
@@ -124,7 +124,7 @@ void nemesis_log_used(lua_State *L, int at) {
 }
 
 static void list_unused(struct script *s) {
-    struct buffer names = {0};
+    struct buffer names = {};
     const char *name;
     json_t *used;
     json_object_foreach(s->log.kinds, name, used) {
@@ -181,7 +181,7 @@ struct expectation_record *nemesis_log_line(struct script *s, const char *place)
 
 uint32_t nemesis_log_expectation(lua_State *L) {
     struct script *s = script_of(L);
-    struct buffer place = {0};
+    struct buffer place = {};
     describe_place(L, &place);
     struct expectation_record *x = nemesis_log_line(s, (char *)place.data);
     buffer_free(&place);
@@ -220,7 +220,7 @@ static void record_wait(struct script *s, const struct nemesis *n) {
 
 /* Says what the end of the run has kept a nemesis from: further kinds of fault, or the rest of a finite list. */
 static void note_unfinished(struct script *s, const struct outlook *ahead) {
-    struct buffer kinds = {0};
+    struct buffer kinds = {};
     const char *name;
     json_t *used;
     json_object_foreach(ahead->kinds, name, used) {
@@ -250,7 +250,7 @@ const struct nemesis_log *script_nemesis_log(struct script *s) {
         if (n->co_ref != LUA_NOREF && n->listed < s->scenario.nemeses) record_wait(s, n);
 
     struct outlook ahead = lookahead_run(s);
-    bool has_violation = s->world->ops->violation && s->world->ops->violation(s->world, &(const char *){NULL});
+    bool has_violation = s->world->ops->violation && s->world->ops->violation(s->world, &(const char *){});
     if (!has_violation) note_unfinished(s, &ahead); /* or more time would not help */
     json_decref(ahead.kinds);
     list_unused(s);
@@ -270,9 +270,9 @@ bool nemesis_log_is_sound(const struct nemesis_log *log, uint32_t history_faults
         sound &= log->faults[i].fault < history_faults && log->faults[i].nemesis < log->nemeses_count;
     for (size_t i = 0; i < log->steps_count; i++)
         sound &= log->steps[i].name && log->steps[i].nemesis < log->nemeses_count;
-    for (size_t i = 0; i < log->expectations_count; i++) sound &= log->expectations[i].place != NULL;
+    for (size_t i = 0; i < log->expectations_count; i++) sound &= log->expectations[i].place != nullptr;
     for (size_t i = 0; i < log->failures_count; i++)
         sound &= log->failures[i].text && log->failures[i].expectation < log->expectations_count;
-    for (size_t i = 0; i < log->fallbacks_count; i++) sound &= log->fallbacks[i].text != NULL;
+    for (size_t i = 0; i < log->fallbacks_count; i++) sound &= log->fallbacks[i].text != nullptr;
     return sound;
 }

@@ -21,7 +21,7 @@ struct script_place origin_here(lua_State *L) {
 }
 
 struct script_place origin_find(lua_State *L, int at) {
-    struct script_place found = {0};
+    struct script_place found = {};
     if (lua_isnoneornil(L, at)) return found;
     at = lua_absindex(L, at);
     luaL_getsubtable(L, LUA_REGISTRYINDEX, ORIGINS);

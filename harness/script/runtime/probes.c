@@ -54,7 +54,7 @@ static int core_has_had_fault(lua_State *L) {
 /* record_probe(place, failure?, began, within): states an expectation, which holds unless there is a failure. */
 static int core_record_probe(lua_State *L) {
     struct script *s = script_of(L);
-    const char *failure = luaL_optstring(L, 2, NULL);
+    const char *failure = luaL_optstring(L, 2, nullptr);
     struct expectation_record *x = nemesis_log_line(s, luaL_checkstring(L, 1));
     x->stated++;
     x->held += !failure;
@@ -82,4 +82,4 @@ const luaL_Reg probes_core[] = {{"mask", core_mask},
                                 {"probe_outcome", core_probe_outcome},
                                 {"has_had_fault", core_has_had_fault},
                                 {"record_probe", core_record_probe},
-                                {NULL, NULL}};
+                                {nullptr, nullptr}};

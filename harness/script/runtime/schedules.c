@@ -25,7 +25,7 @@ static int new_schedule(lua_State *L) {
         lua_rawgeti(L, 2, i + 1);
         clients[i] = (uint32_t)lua_tointeger(L, -1) - 1;
         lua_pop(L, 1);
-        if (run && clients[i] >= run->clients) run = NULL;
+        if (run && clients[i] >= run->clients) run = nullptr;
     }
     c.clients = clients;
     c.number = s->workload.schedules++;
@@ -103,4 +103,4 @@ const luaL_Reg schedules_core[] = {{"schedule", new_schedule},
                                    {"close_schedule", close_schedule},
                                    {"stop_arrivals", stop_arrivals},
                                    {"region_of_client", region_of_client},
-                                   {NULL, NULL}};
+                                   {nullptr, nullptr}};

@@ -9,7 +9,7 @@
 static int core_task_arguments(lua_State *L) {
     const struct script *s = script_of(L);
     const struct target *t = s->scenario.target || s->loaded ? s->scenario.target : s->load.options->given_target;
-    char *const *texts = t && t->file ? third_party_task_arguments(t->file, luaL_checkstring(L, 1)) : NULL;
+    char *const *texts = t && t->file ? third_party_task_arguments(t->file, luaL_checkstring(L, 1)) : nullptr;
     if (!texts) return 0;
     for (lua_newtable(L); *texts; texts++) append_string(L, *texts);
     return 1;
@@ -44,4 +44,4 @@ const luaL_Reg tasks_core[] = {{"task_arguments", core_task_arguments},
                                {"task_arguments_max", core_task_arguments_max},
                                {"task_outcome", core_task_outcome},
                                {"open_json", json_open},
-                               {NULL, NULL}};
+                               {nullptr, nullptr}};

@@ -62,7 +62,7 @@ static inline void *block_alloc(struct allocator *a, size_t class) {
         return block;
     }
     size_t size = class_size(class);
-    if (size > a->reserved - a->usage.high_water) return NULL;
+    if (size > a->reserved - a->usage.high_water) return nullptr;
     uint8_t *block = a->base + a->usage.high_water;
     a->usage.high_water += size;
     if (a->usage.high_water > a->mapped) grow_mapping(a, a->usage.high_water);
@@ -90,9 +90,9 @@ static void *allocate_new(struct script *s, size_t type, size_t size) {
     struct allocator *a = s->limits.allocator;
     if (size > SCRIPT_STRING_BYTES_MAX + 64 && type == LUA_TSTRING) {
         s->limits.string_refused = true;
-        return NULL;
+        return nullptr;
     }
-    if (!charge_allocation(s, 0, size)) return NULL;
+    if (!charge_allocation(s, 0, size)) return nullptr;
 
     void *block = block_alloc(a, size_class_of(size));
     if (block)
@@ -104,7 +104,7 @@ static void *allocate_new(struct script *s, size_t type, size_t size) {
 
 static void *resize(struct script *s, void *old, size_t old_size, size_t size) {
     struct allocator *a = s->limits.allocator;
-    if (size > old_size && !charge_allocation(s, old_size, size)) return NULL;
+    if (size > old_size && !charge_allocation(s, old_size, size)) return nullptr;
 
     void *block = old;
     if (size_class_of(old_size) != size_class_of(size)) {
@@ -112,7 +112,7 @@ static void *resize(struct script *s, void *old, size_t old_size, size_t size) {
         if (!block) {
             if (size <= old_size) return old; /* Lua relies on shrinking to succeed */
             s->limits.memory_refused = true;
-            return NULL;
+            return nullptr;
         }
         memcpy(block, old, old_size < size ? old_size : size);
         block_free(a, old, size_class_of(old_size));
@@ -124,11 +124,11 @@ static void *resize(struct script *s, void *old, size_t old_size, size_t size) {
 /* For a new object, Lua passes its type as old_size. */
 static void *allocate_for_lua(void *context, void *old, size_t old_size, size_t size) {
     struct script *s = context;
-    if (!old) return size ? allocate_new(s, old_size, size) : NULL;
+    if (!old) return size ? allocate_new(s, old_size, size) : nullptr;
     if (size) return resize(s, old, old_size, size);
     block_free(s->limits.allocator, old, size_class_of(old_size));
     s->limits.allocator->usage.memory_used -= old_size;
-    return NULL;
+    return nullptr;
 }
 
 static void *map_at(void *wanted, size_t size) {
@@ -143,7 +143,7 @@ static void *vacant_address(size_t size) {
     static uintptr_t used;
     uintptr_t at = ((uintptr_t)sbrk(0) / VACANT_BYTES + 2) * VACANT_BYTES + used;
     used += (size / MAPPING_STEP_BYTES + 1) * MAPPING_STEP_BYTES;
-    return used < VACANT_BYTES ? (void *)at : NULL;
+    return used < VACANT_BYTES ? (void *)at : nullptr;
 }
 
 static struct allocator *allocator_new(size_t reserved) {
@@ -153,13 +153,13 @@ static struct allocator *allocator_new(size_t reserved) {
     getrlimit(RLIMIT_AS, &all);
     getrlimit(RLIMIT_DATA, &data);
     bool is_limited = all.rlim_cur != RLIM_INFINITY || data.rlim_cur != RLIM_INFINITY;
-    void *wanted = is_limited && reserved > MAPPING_STEP_BYTES ? vacant_address(reserved) : NULL;
+    void *wanted = is_limited && reserved > MAPPING_STEP_BYTES ? vacant_address(reserved) : nullptr;
     if (wanted) a->mapped = MAPPING_STEP_BYTES;
     a->base = map_at(wanted, a->mapped);
     if (!wanted || a->base == wanted) return a;
 
     munmap(a->base, a->mapped); /* here, it may have no room to grow */
-    a->base = map_at(NULL, a->mapped = reserved);
+    a->base = map_at(nullptr, a->mapped = reserved);
     return a;
 }
 
@@ -174,7 +174,7 @@ lua_State *allocator_open(struct script *s, globals_opener *opener) {
     size_t reserved = 2 * s->limits.memory_max + MAPPING_SLACK_BYTES;
     struct allocator *a =
         cached_allocator && cached_allocator->reserved >= reserved ? cached_allocator : allocator_new(reserved);
-    if (a == cached_allocator) cached_allocator = NULL;
+    if (a == cached_allocator) cached_allocator = nullptr;
     s->limits.allocator = a;
     if (a->snapshot_opener == opener && a->snapshot_usage.memory_used <= s->limits.memory_max) {
         memcpy(a->base, a->snapshot.data, a->snapshot.size);
@@ -183,7 +183,7 @@ lua_State *allocator_open(struct script *s, globals_opener *opener) {
         s->limits.restored = true;
         return a->L;
     }
-    a->usage = (struct heap_usage){0};
+    a->usage = (struct heap_usage){};
 #if LUA_VERSION_NUM >= 505
     a->L = lua_newstate(allocate_for_lua, s, 0); /* any hash seed will do: scripts cannot see the hash order */
 #else
@@ -202,7 +202,7 @@ void allocator_save(struct script *s, globals_opener *opener) {
 
 struct buffer allocator_copy(const struct script *s) {
     const struct allocator *a = s->limits.allocator;
-    struct buffer copy = {0};
+    struct buffer copy = {};
     buffer_append(&copy, &a->usage, sizeof a->usage);
     buffer_append(&copy, a->base, a->usage.high_water);
     return copy;
@@ -217,7 +217,7 @@ void allocator_restore(struct script *s, struct buffer *copy) {
 
 void allocator_close(struct script *s) {
     struct allocator *a = s->limits.allocator;
-    s->limits.allocator = NULL;
+    s->limits.allocator = nullptr;
     if (!a) return;
     size_t kept = (a->snapshot.size > RETAINED_BYTES_MAX ? a->snapshot.size : RETAINED_BYTES_MAX) & ~(size_t)0xffff;
     if (a->usage.high_water > kept) madvise(a->base + kept, a->usage.high_water - kept, MADV_DONTNEED);

@@ -24,13 +24,13 @@ _Noreturn void fields_fail(const struct fields *f, const char *field, const char
     va_end(args);
     const struct script *s = script_of(f->L);
     EACH_SETTING(row) {
-        const char *value = f->in_scenario ? s->load.overrides[row->id] : NULL;
+        const char *value = f->in_scenario ? s->load.overrides[row->id] : nullptr;
         if (value && strcmp(row->name, field) == 0 && (f->is_nested ? setting_is_in(row, f->what) : !row->table))
             script_fail_at(f->L, 0, "--set %s=%s: %s", field, value, text);
     }
 
     struct script_place at = script_field_place(f->L, f->table, field);
-    if (!at.line && f->is_nested) at = script_field_place(f->L, f->table, NULL);
+    if (!at.line && f->is_nested) at = script_field_place(f->L, f->table, nullptr);
     script_fail_in(f->L, at, "%s: %s", f->what, text);
 }
 
@@ -122,14 +122,14 @@ bool fields_string(struct fields *f, const char *field, const char **out) {
 }
 
 bool fields_choice(struct fields *f, const char *field, const char *const *options, size_t count, size_t *out) {
-    const char *choices[CHOICES_MAX + 1] = {0};
+    const char *choices[CHOICES_MAX + 1] = {};
     assert(count <= CHOICES_MAX);
     memcpy(choices, options, count * sizeof *options);
     return read_field(f, &(struct schema_field){field, SCHEMA_CHOICE, .size = sizeof *out, .choices = choices}, out);
 }
 
 bool fields_table(struct fields *f, const char *field) {
-    return push_field(f, &(struct schema_field){field, SCHEMA_TABLE}, &(char){0});
+    return push_field(f, &(struct schema_field){field, SCHEMA_TABLE}, &(char){});
 }
 
 /* Whether the key at `at` is a field that was asked for. */
@@ -155,7 +155,7 @@ void fields_end(struct fields *f) {
     if (lua_type(L, -1) != LUA_TSTRING)
         fields_fail(f, "", "every field needs a name, as in { %s = ... }; element %s has none",
                     f->known_count ? f->known[0] : "NAME", text_of(L, -1));
-    struct schema_reader r = reader_of(f, NULL);
+    struct schema_reader r = reader_of(f, nullptr);
     schema_report_unknown(&r, lua_tostring(L, -1), f->known, f->known_count);
 }
 

@@ -31,7 +31,7 @@ static void push_library(lua_State *L, lua_CFunction open, const luaL_Reg *wrapp
 
 const char *text_of(lua_State *L, int at) {
     at = lua_absindex(L, at);
-    luaL_checkstack(L, 4, NULL);
+    luaL_checkstack(L, 4, nullptr);
     if (luaL_getmetafield(L, at, "__tostring") != LUA_TNIL) {
         lua_pushvalue(L, at);
         lua_call(L, 1, 1);
@@ -39,7 +39,7 @@ const char *text_of(lua_State *L, int at) {
     } else if (lua_type(L, at) == LUA_TNUMBER && lua_tonumber(L, at) != lua_tonumber(L, at)) {
         lua_pushliteral(L, "nan"); /* without a sign, because the sign of NaN differs between processors */
     } else if (lua_type(L, at) <= LUA_TSTRING && lua_type(L, at) != LUA_TLIGHTUSERDATA) {
-        luaL_tolstring(L, at, NULL);
+        luaL_tolstring(L, at, nullptr);
     } else if (luaL_getmetafield(L, at, "__name") != LUA_TSTRING) {
         lua_pushstring(L, luaL_typename(L, at));
     }
@@ -168,16 +168,12 @@ static int call_tonumber_charged(lua_State *L) {
 
 static void open_strings(lua_State *L) {
     static const luaL_Reg base[] = {
-        {"tostring", safe_tostring}, {"print", record_print}, {"tonumber", call_tonumber_charged}, {NULL, NULL}};
-    static const luaL_Reg strings[] = {{"find", pattern_call},
-                                       {"match", pattern_call},
-                                       {"gmatch", pattern_call},
-                                       {"gsub", pattern_call},
-                                       {"format", safe_format},
-                                       {"rep", call_string_rep_limited},
-                                       {NULL, NULL}};
+        {"tostring", safe_tostring}, {"print", record_print}, {"tonumber", call_tonumber_charged}, {nullptr, nullptr}};
+    static const luaL_Reg strings[] = {
+        {"find", pattern_call},  {"match", pattern_call},          {"gmatch", pattern_call}, {"gsub", pattern_call},
+        {"format", safe_format}, {"rep", call_string_rep_limited}, {nullptr, nullptr}};
     static const luaL_Reg utf8[] = {
-        {"len", charge_utf8_call}, {"offset", charge_utf8_call}, {"codepoint", charge_utf8_call}, {NULL, NULL}};
+        {"len", charge_utf8_call}, {"offset", charge_utf8_call}, {"codepoint", charge_utf8_call}, {nullptr, nullptr}};
     wrap_functions(L, base);
     push_library(L, luaopen_string, strings);
     lua_pushnil(L);
@@ -212,7 +208,7 @@ static int limit_range_call(lua_State *L) {
 static void open_tables(lua_State *L) {
     static const luaL_Reg bounded[] = {{"insert", limit_list_call},  {"remove", limit_list_call},
                                        {"concat", limit_range_call}, {"unpack", limit_range_call},
-                                       {"move", limit_range_call},   {NULL, NULL}};
+                                       {"move", limit_range_call},   {nullptr, nullptr}};
     push_library(L, luaopen_table, bounded);
     lua_setfield(L, -2, "table");
     order_open(L, script_charge);
@@ -362,8 +358,8 @@ static int draw_subset(lua_State *L) {
 static void open_random(lua_State *L) {
     static const luaL_Reg draws[] = {
         {"exponential", draw_exponential}, {"uniform", draw_uniform}, {"chance", draw_chance}, {"random", draw_random},
-        {"choose", draw_choose},           {"shuffle", draw_shuffle}, {"subset", draw_subset}, {NULL, NULL}};
-    static const luaL_Reg replaced[] = {{"random", draw_random}, {"randomseed", refuse_randomseed}, {NULL, NULL}};
+        {"choose", draw_choose},           {"shuffle", draw_shuffle}, {"subset", draw_subset}, {nullptr, nullptr}};
+    static const luaL_Reg replaced[] = {{"random", draw_random}, {"randomseed", refuse_randomseed}, {nullptr, nullptr}};
     static const char *const inexact[] = {"acos", "asin",  "atan", "cos", "cosh", "deg",  "exp", "frexp", "ldexp",
                                           "log",  "log10", "pow",  "rad", "sin",  "sinh", "tan", "tanh"};
     luaL_setfuncs(L, draws, 0);
@@ -423,7 +419,7 @@ static void open_json(lua_State *L) {
 }
 
 void sandbox_open_libraries(lua_State *L) {
-    static const luaL_Reg coroutines[] = {{"create", charge_coroutine}, {"wrap", charge_coroutine}, {NULL, NULL}};
+    static const luaL_Reg coroutines[] = {{"create", charge_coroutine}, {"wrap", charge_coroutine}, {nullptr, nullptr}};
     push_library(L, luaopen_coroutine, coroutines);
     lua_setfield(L, -2, "coroutine");
     open_strings(L);

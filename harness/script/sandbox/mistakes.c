@@ -64,7 +64,7 @@ static const char *hint_for_method(const char *word) {
     snprintf(spaced, sizeof spaced, " %s ", word);
     for (size_t i = 0; i < sizeof hints / sizeof *hints; i++)
         if (strstr(hints[i][0], spaced)) return hints[i][1];
-    return NULL;
+    return nullptr;
 }
 
 /* Adds a hint for an unknown method. `name` points into Lua's message, at the name and its closing quote. */

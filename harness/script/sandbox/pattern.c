@@ -90,46 +90,46 @@ static const char *match_shortest(struct match_dry_run *d, const char *s, const 
 
 /* Matches one item with its repetition, and advances *p past all of the pattern that this consumed. */
 static const char *match_item(struct match_dry_run *d, const char *s, const char **p) {
-    const char *item = *p, *end = pattern_item_end(d, item), *result = NULL;
-    if (end > d->pattern_end) return NULL;
+    const char *item = *p, *end = pattern_item_end(d, item), *result = nullptr;
+    if (end > d->pattern_end) return nullptr;
     bool once = matches_one_char(d, s, item, end);
     switch (*end) {
     case '?':
         *p = end + 1;
         if (!once || !(result = match_pattern(d, s + 1, end + 1))) return s;
         break;
-    case '+': result = once ? match_longest(d, s + 1, item, end) : NULL; break;
+    case '+': result = once ? match_longest(d, s + 1, item, end) : nullptr; break;
     case '*': result = match_longest(d, s, item, end); break;
     case '-': result = match_shortest(d, s, item, end); break;
-    default: *p = end; return once ? s + 1 : NULL;
+    default: *p = end; return once ? s + 1 : nullptr;
     }
     *p = d->pattern_end;
     return result;
 }
 
 static const char *match_balanced(struct match_dry_run *d, const char *s, char open, char close) {
-    if (s == d->subject_end || *s != open) return NULL;
+    if (s == d->subject_end || *s != open) return nullptr;
     for (size_t depth = 1; ++s < d->subject_end;) {
         count_step(d);
         if (*s == close && --depth == 0) return s + 1;
         if (*s == open && open != close) depth++;
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Matches %f[set]: the position between a character outside the set and a character in the set. */
 static const char *match_frontier(struct match_dry_run *d, const char *s, const char **p) {
     const char *set = *p + 2, *end = pattern_item_end(d, set);
-    if (*set != '[' || end > d->pattern_end) return NULL;
+    if (*set != '[' || end > d->pattern_end) return nullptr;
     *p = end;
-    return !is_in_char_set(d, s == d->subject ? 0 : s[-1], set, end) && is_in_char_set(d, *s, set, end) ? s : NULL;
+    return !is_in_char_set(d, s == d->subject ? 0 : s[-1], set, end) && is_in_char_set(d, *s, set, end) ? s : nullptr;
 }
 
 static const char *match_capture_start(struct match_dry_run *d, const char *s, const char *p) {
-    if (d->captures_count == CAPTURES_MAX) return NULL;
+    if (d->captures_count == CAPTURES_MAX) return nullptr;
     bool position = *p == ')';
-    d->captures[d->captures_count].start = position ? NULL : s;
-    d->captures[d->captures_count++].end = position ? s : NULL;
+    d->captures[d->captures_count].start = position ? nullptr : s;
+    d->captures[d->captures_count++].end = position ? s : nullptr;
     const char *result = match_pattern(d, s, p + position);
     if (!result) d->captures_count--;
     return result;
@@ -138,26 +138,26 @@ static const char *match_capture_start(struct match_dry_run *d, const char *s, c
 static const char *match_capture_end(struct match_dry_run *d, const char *s, const char *p) {
     uint32_t i = d->captures_count;
     while (i > 0 && d->captures[i - 1].end) i--;
-    if (i == 0) return NULL;
+    if (i == 0) return nullptr;
     d->captures[i - 1].end = s;
     const char *result = match_pattern(d, s, p);
-    if (!result) d->captures[i - 1].end = NULL;
+    if (!result) d->captures[i - 1].end = nullptr;
     return result;
 }
 
 /* Matches a back reference, such as %1. */
 static const char *match_back_reference(struct match_dry_run *d, const char *s, uint32_t i) {
-    if (i >= d->captures_count || !d->captures[i].start || !d->captures[i].end) return NULL;
+    if (i >= d->captures_count || !d->captures[i].start || !d->captures[i].end) return nullptr;
     for (const char *at = d->captures[i].start; at < d->captures[i].end; at++, s++) {
         count_step(d);
-        if (s == d->subject_end || *s != *at) return NULL;
+        if (s == d->subject_end || *s != *at) return nullptr;
     }
     return s;
 }
 
 /* Matches the pattern from p against the subject from s. Returns the end of the match, or NULL. */
 static const char *match_pattern(struct match_dry_run *d, const char *s, const char *p) {
-    if (d->depth == MATCH_DEPTH_MAX) return NULL;
+    if (d->depth == MATCH_DEPTH_MAX) return nullptr;
     d->depth++;
     while (s && p < d->pattern_end) {
         char next = *p == '%' ? p[1] : 0;
@@ -167,11 +167,11 @@ static const char *match_pattern(struct match_dry_run *d, const char *s, const c
             break;
         }
         if (*p == '$' && p + 1 == d->pattern_end) {
-            s = s == d->subject_end ? s : NULL;
+            s = s == d->subject_end ? s : nullptr;
             break;
         }
         if (next == 'b') {
-            s = p + 4 <= d->pattern_end ? match_balanced(d, s, p[2], p[3]) : NULL;
+            s = p + 4 <= d->pattern_end ? match_balanced(d, s, p[2], p[3]) : nullptr;
             p += 4;
         } else if (next == 'f') {
             s = match_frontier(d, s, &p);
@@ -188,7 +188,7 @@ static const char *match_pattern(struct match_dry_run *d, const char *s, const c
 
 int pattern_call(lua_State *L) {
     size_t subject_size, pattern_size;
-    const char *name = lua_tostring(L, lua_upvalueindex(2)), *last = NULL;
+    const char *name = lua_tostring(L, lua_upvalueindex(2)), *last = nullptr;
     struct match_dry_run d = {.L = L, .subject = luaL_checklstring(L, 1, &subject_size)};
     const char *pattern = luaL_checklstring(L, 2, &pattern_size);
     d.subject_end = d.subject + subject_size;

@@ -310,7 +310,7 @@ static void open_base_library(lua_State *L) {
         lua_pushnil(L);
         lua_setfield(L, -2, refused[i]);
     }
-    static const luaL_Reg guarded[] = {{"pcall", guarded_pcall}, {"xpcall", guarded_xpcall}, {NULL, NULL}};
+    static const luaL_Reg guarded[] = {{"pcall", guarded_pcall}, {"xpcall", guarded_xpcall}, {nullptr, nullptr}};
     luaL_setfuncs(L, guarded, 0);
     lua_pushliteral(L, "__gc");
     lua_pushliteral(L, "__mode");

@@ -37,7 +37,7 @@ bool source_may_expect(struct bytes text) {
     return found;
 }
 
-const char *const source_node_options[] = {"nodes", "from", "to", NULL};
+const char *const source_node_options[] = {"nodes", "from", "to", nullptr};
 
 /* Looks at the value after the `=` at this offset. A literal is not nil, and neither is a value with a default. */
 static bool may_be_nil(struct bytes code, size_t at) {

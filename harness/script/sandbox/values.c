@@ -49,7 +49,7 @@ struct value any_value_from_lua(lua_State *L, int at, struct history *h, const c
 }
 
 void text_to_lua(lua_State *L, const struct history *h, uint32_t id) {
-    struct bytes text = id == NO_STRING ? bytes_of(NULL, 0) : history_text_bytes(h, id);
+    struct bytes text = id == NO_STRING ? bytes_of(nullptr, 0) : history_text_bytes(h, id);
     if (id == NO_STRING)
         lua_pushnil(L);
     else
@@ -63,7 +63,7 @@ static bool value_has_only_nil(const struct history *h, struct value list) {
 }
 
 void value_to_lua(lua_State *L, const struct history *h, struct value v) {
-    luaL_checkstack(L, 4, NULL);
+    luaL_checkstack(L, 4, nullptr);
     switch ((enum value_kind)v.kind) {
     case VALUE_INT: lua_pushinteger(L, v.integer); return;
     case VALUE_STRING: text_to_lua(L, h, v.string); return;

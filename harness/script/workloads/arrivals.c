@@ -113,7 +113,7 @@ struct arrivals *arrivals_init(void *memory, const struct arrivals_config *c) {
     *a = (struct arrivals){
         .config = *c, .end_ns = UINT64_MAX, .senders = (struct sender *)(a->origins + c->clients_count)};
     list_senders(a);
-    a->config.clients = NULL; /* the caller may free them */
+    a->config.clients = nullptr; /* the caller may free them */
     uint32_t weights = list_origins(a);
     seed_origins(a);
 
@@ -144,7 +144,7 @@ static void advance(const struct arrivals *a, struct origin *o) {
 /* Counts the origin's oldest request as unsent, and goes on to the next. */
 static void drop(const struct arrivals *a, struct origin *o, uint64_t waited_ns) {
     struct history *h = a->config.history;
-    struct unsent_requests *row = h && o->unsent_end ? &h->unsent[o->unsent_end - 1] : NULL;
+    struct unsent_requests *row = h && o->unsent_end ? &h->unsent[o->unsent_end - 1] : nullptr;
     if (row && o->due_ns - row->first_ns < UNSENT_SPAN_NS && row->waited_ns == waited_ns) {
         row->last_ns = o->due_ns;
         row->count++;
@@ -168,7 +168,7 @@ static const struct sender *free_sender(const struct arrivals *a, const struct o
         if (is_free(ctx, a->senders[i].client)) return &a->senders[i];
         if (++i == o->end) i = o->first;
     } while (i != o->preferred);
-    return NULL;
+    return nullptr;
 }
 
 void arrivals_oldest(const struct arrivals *a, struct arrival *next) {
@@ -181,7 +181,7 @@ bool arrivals_next(struct arrivals *a, uint64_t now_ns, client_test *is_free, co
     for (uint32_t i = 0; i < a->origins_count; i++) {
         struct origin *o = &a->origins[i];
         drop_expired(a, o, now_ns);
-        const struct sender *s = o->due_ns < out->due_ns ? free_sender(a, o, is_free, ctx) : NULL;
+        const struct sender *s = o->due_ns < out->due_ns ? free_sender(a, o, is_free, ctx) : nullptr;
         if (s) *out = (struct arrival){o->due_ns, s->client, i};
     }
     if (out->due_ns == UINT64_MAX) return false;

@@ -236,7 +236,7 @@ static struct value padded_value(struct workload *w, struct history *h, int64_t 
     uint32_t most = w->config.value_bytes, doublings = 32 - (uint32_t)__builtin_clz(most);
     most >>= prng_below(&w->values, doublings);
     size_t size = prng_between(&w->values, most / 2, most);
-    struct buffer text = {0};
+    struct buffer text = {};
     buffer_printf(&text, "v%jd", (intmax_t)number);
     while (text.size < size) buffer_append(&text, ".", 1);
     struct value value = {.kind = VALUE_STRING, .string = history_intern_bytes(h, bytes_of(text.data, text.size))};
@@ -368,7 +368,7 @@ static struct gen_op similar_operation(struct workload *w, struct history *h, ui
         reserve_element(w, h, key);
         op.key = w->key_ids[key];
     }
-    draw_argument(w, h, &op, &(struct client){0});
+    draw_argument(w, h, &op, &(struct client){});
     return op;
 }
 

@@ -61,7 +61,7 @@ static int add_side(struct compare *k, const char *name, enum world_kind world, 
 
     if (k->worlds && !world_is_real_time(world)) memset(&s->options.hosts, 0, sizeof s->options.hosts);
     if (!target_exists(s->target)) return refuse_target(name, e);
-    return scenario_check(&s->options, NULL, e) || prepare_process(&s->options, e) ? -1 : 0;
+    return scenario_check(&s->options, nullptr, e) || prepare_process(&s->options, e) ? -1 : 0;
 }
 
 static int parse_worlds(struct compare *k, enum world_kind worlds[2], struct error *e) {
@@ -151,7 +151,7 @@ static void run_target(void *ctx, uint64_t index, const volatile sig_atomic_t *i
     struct run_options o = k->sides[index % k->sides_count].options;
     o.seed = k->seeds.first + index / k->sides_count;
     o.report = world_is_real_time(o.world);
-    o.tolerates_slowness = k->sweep != NULL;
+    o.tolerates_slowness = k->sweep != nullptr;
     worker_measure(k->batch->store, &o, interrupted, out, &k->results[index].measured);
     if (k->batch->shard) k->batch->shard->detail = measured_to_json(&k->results[index].measured);
 }
@@ -177,7 +177,7 @@ static void show_progress(void *ctx) {
 
 void compare_add_notes(const struct compare *k, const char *suffix, json_t **all) {
     for (uint32_t side = 0; k->results && side < k->sides_count; side++) {
-        json_t *own = NULL;
+        json_t *own = nullptr;
         for (uint32_t n = 0; n < k->seeds_count; n++)
             note_counts_add_run(&own, &k->results[n * k->sides_count + side].report, k->seeds.first + n);
         note_counts_merge(all, own, text_printf("%s%s", k->sides[side].name, suffix));
@@ -223,7 +223,7 @@ static void add_run(struct compare *k, uint32_t side, uint32_t number, struct co
 static char *point_command(const struct compare *k) {
     struct run_options o = k->common;
     struct script_set sets[2 * SETS_MAX];
-    struct buffer own = {0}, names = {0};
+    struct buffer own = {}, names = {};
     o.sets = sets;
     o.sets_count = 0;
     for (const struct script_set *set = k->sets; set < k->sets + k->common.sets_count; set++) {
@@ -264,7 +264,7 @@ static char *repeating_command(const struct compare *k) {
 
 /* A run that did not end has no threshold, and no metrics to switch. */
 static struct threshold share_threshold(const struct compare *k) {
-    struct threshold shared = {0};
+    struct threshold shared = {};
     for (uint32_t i = 0; i < compare_runs_count(k); i++)
         shared = threshold_of_both(shared, k->results[i].measured.threshold);
     for (uint32_t i = 0; i < compare_runs_count(k); i++) measure_select_threshold(&k->results[i].measured, shared);
@@ -343,9 +343,9 @@ bool target_is_overloaded(const struct compared_target *t) {
 
 json_t *figure_json(const struct compare_row *row) {
     return json_pack("{s:s, s:o, s:o, s:o*, s:s}", "metric", row->metric, "operation",
-                     result_text(*row->operation ? row->operation : NULL), "region",
-                     result_text(*row->region ? row->region : NULL), "fault",
-                     *row->fault ? json_text(row->fault) : NULL, "unit", row->unit);
+                     result_text(*row->operation ? row->operation : nullptr), "region",
+                     result_text(*row->region ? row->region : nullptr), "fault",
+                     *row->fault ? json_text(row->fault) : nullptr, "unit", row->unit);
 }
 
 static json_t *numbers_json(const double *numbers, size_t count) {
@@ -410,7 +410,7 @@ static json_t *around_json(const struct measured *m) {
         for (uint32_t i = 0; i < AROUND_BINS; i++) {
             double from = (double)around_edge_ms(i) / 1000, to = (double)around_edge_ms(i + 1) / 1000;
             if (!a->faults[i]) continue;
-            json_t *ms = a->requests[i] ? json_real((double)a->latency_us[i] / 1000 / (double)a->requests[i]) : NULL;
+            json_t *ms = a->requests[i] ? json_real((double)a->latency_us[i] / 1000 / (double)a->requests[i]) : nullptr;
             json_array_append_new(
                 bins, json_pack("[f, f, o*]", (from + to) / 2, (double)a->answers[i] / a->faults[i] / (to - from), ms));
         }
@@ -464,12 +464,12 @@ static json_t *run_json(const struct compared_run *run, const struct pool_report
     return with_unprinted(o, json_pack("{s:b, s:b, s:f, s:o, s:b, s:I, s:o*, s:o*, s:f}", "only_speed", r->only_speed,
                                        "has_roles", m->has_roles, "late_after_ms", (double)m->threshold.ns / 1e6,
                                        "remark", json_text(m->remark), "third_party", m->third_party, "schedule_hash",
-                                       (json_int_t)m->schedule_hash, "around", rows ? around_json(m) : NULL, "rates",
-                                       rows ? rates_json(m) : NULL, "bin_seconds", (double)m->bin_ns / 1e9));
+                                       (json_int_t)m->schedule_hash, "around", rows ? around_json(m) : nullptr, "rates",
+                                       rows ? rates_json(m) : nullptr, "bin_seconds", (double)m->bin_ns / 1e9));
 }
 
 static json_t *latencies_json(const struct compared_target *t) {
-    uint64_t sums[LATENCY_BUCKETS] = {0}, all = 0, so_far = 0;
+    uint64_t sums[LATENCY_BUCKETS] = {}, all = 0, so_far = 0;
     for (const struct compared_run *run = t->runs; run < t->runs + t->runs_count; run++) {
         for (uint32_t b = 0; run->done && b < LATENCY_BUCKETS; b++) {
             sums[b] += run->measured->buckets[b];
@@ -487,7 +487,7 @@ static json_t *latencies_json(const struct compared_target *t) {
 }
 
 static json_t *opening_command(const struct compare *k, const char *stored_run) {
-    struct buffer command = {0};
+    struct buffer command = {};
     buffer_printf(&command, "harrow report %s", stored_run);
     run_add_option(&command, "--out", k->batch->store);
     buffer_append(&command, "", 1);
@@ -506,19 +506,19 @@ static json_t *target_json(const struct compare *k, uint32_t number, const struc
         const struct shared_result *r = &k->results[i * k->sides_count + number];
         if (r->elsewhere) continue;
         if (t->runs[i].done) column_add_run(column, &r->measured);
-        json_t *run = run_json(&t->runs[i], &r->report, with_details ? rows : NULL, count);
+        json_t *run = run_json(&t->runs[i], &r->report, with_details ? rows : nullptr, count);
         if (*r->report.run) json_object_set_new(run, "open", opening_command(k, r->report.run));
         json_array_append_new(runs, run);
     }
     json_t *o = json_pack("{s:o, s:s, s:o, s:o, s:{s:i, s:i, s:i, s:i, s:o*}, s:o, s:o, s:o}", "name",
                           result_text(t->name), "world", t->world, "target", json_text(s->target), "mutant",
                           json_text_or_null(s->mutant), "verdicts", "valid", t->valid, "invalid", t->invalid, "unknown",
-                          t->unknown, "none", t->broken, "slow", t->slow ? json_integer(t->slow) : NULL, "table",
+                          t->unknown, "none", t->broken, "slow", t->slow ? json_integer(t->slow) : nullptr, "table",
                           column_finish(column), "figures", figures, "runs", runs);
     return with_unprinted(o, json_pack("{s:i, s:b, s:b, s:o*}", "not_valid", compare_not_valid(t), "overloaded",
                                        target_is_overloaded(t), "has_full_load",
                                        t->runs->measured->clients >= FULL_LOAD_CLIENTS, "latencies",
-                                       k->sweep ? NULL : latencies_json(t)));
+                                       k->sweep ? nullptr : latencies_json(t)));
 }
 
 /*| @term compare-json [json/results]
@@ -555,7 +555,7 @@ json_t *compare_json(const struct compare *k, bool with_details) {
         json_pack("{s:o, s:s, s:[I, I], s:b, s:b, s:o, s:n, s:o*, s:o}", "scenario", result_text(c->scenario), "world",
                   c->world, "seeds", (json_int_t)k->seeds.first, (json_int_t)k->seeds.last, "all_valid",
                   !compares_not_valid(k, 1), "interrupted", (int)interrupt_count, "again", json_text(c->command),
-                  "conclusions", "agreement", k->worlds ? agreement_json(c) : NULL, "targets", targets);
+                  "conclusions", "agreement", k->worlds ? agreement_json(c) : nullptr, "targets", targets);
     json_object_set_new(o, "late_after_ms", json_real((double)c->threshold.ns / 1e6));
     json_object_set_new(o, "late_after_source", json_string(threshold_source_names[c->threshold.source]));
     with_unprinted(o,

@@ -20,7 +20,7 @@ bool side_sets_itself(const struct target_runs *s, const char *key) {
 
 /* Returns whether --set gives this setting to all targets. A parameter of the same name may mean anything. */
 static bool has_common_setting(const struct target_runs *s, const struct scenario *scenario, const char *key) {
-    json_t *parameters = json_loads(scenario->options_json, 0, NULL);
+    json_t *parameters = json_loads(scenario->options_json, 0, nullptr);
     bool is_parameter = json_object_get(parameters, key);
     json_decref(parameters);
     return !is_parameter && sets_find(s->sets, s->options.sets_count, key) && !side_sets_itself(s, key);
@@ -61,7 +61,8 @@ static void set_fair_timeout(struct compare *k, struct target_runs *s, const str
     bool is_asked = has_common_setting(s, scenario, "try_timeout");
     if (is_asked) sets_remove(s->sets, count, "try_timeout");
 
-    bool has_own = is_asked ? sets_find(s->sets, *count, "timeout") != NULL : scenario->settings[SETTING_TIMEOUT] != 0;
+    bool has_own =
+        is_asked ? sets_find(s->sets, *count, "timeout") != nullptr : scenario->settings[SETTING_TIMEOUT] != 0;
     if (has_own || scenario->world.op_timeout_ns == scenario->world.try_timeout_ns || *count == 2 * SETS_MAX) return;
 
     const char *seconds = keep_text(&k->memory, xformat("%.9g", ns_to_seconds(scenario->world.try_timeout_ns)));

@@ -105,7 +105,7 @@ static void sort_values(struct sweep_axis *a) {
 
 static int parse_values(char *rest, struct sweep_axis *a, struct arena *memory, struct error *e) {
     for (char *item; (item = strsep(&rest, ","));) {
-        struct range r = {0};
+        struct range r = {};
         bool is_range = strstr(item, "..");
         if (!*item) return error_set(e, "a value is empty");
         if (is_range && parse_range(item, &r, e)) return -1;
@@ -161,7 +161,7 @@ static bool try_number(struct fitting *f, const char *key, double value) {
     set_number(f, key, value);
     o.sets = memcpy(sets, o.sets, o.sets_count * sizeof *sets);
     sets[o.sets_count++] = f->request->sets[f->request->sets_count - 1];
-    if (scenario_check(&o, NULL, &refusal) == 0) return true;
+    if (scenario_check(&o, nullptr, &refusal) == 0) return true;
     f->request->sets_count--;
     return false;
 }
@@ -258,7 +258,7 @@ static int fit_point(struct compare *k, const struct sweep_axis *axis, struct ar
     if (scenario_check(&common, &script, e)) return -1;
     struct fitting f = {&k->request, &common, script_scenario(script), memory, choices, !k->batch->real_time};
     for (uint32_t i = 0; i < k->sides_count; i++) f.in_process &= target_of(k->sides[i].target)->runs_in_process;
-    f.parameters = json_loads(f.scenario->options_json, 0, NULL);
+    f.parameters = json_loads(f.scenario->options_json, 0, nullptr);
     fit_costs(&f, axis->is_load);
 
     /* Clients in Lua can have roles. So only a sweep of the load changes them, and only for the library's workloads. */
@@ -289,7 +289,7 @@ static void print_chosen(struct buffer *out, const char *before, struct chosen c
 }
 
 static char *choices_text(const struct choices *c) {
-    struct buffer out = {0};
+    struct buffer out = {};
     if (c->preset)
         buffer_printf(&out, "Each node has one CPU with the preset costs=" PRESET ", which was measured with "
                             "harrow node. To change it, use --set costs=none or a cost such as message_cost.\n");
@@ -347,7 +347,7 @@ static int check_not_overridden(const struct compare *k, struct script_set swept
     for (const struct target_runs *t = k->sides; t < k->sides + k->sides_count; t++) {
         const char *value = sets_find(t->sets, t->options.sets_count, swept.key); /* NULL: it went to the target */
         char *own = xformat(":%s=", swept.key);
-        bool overridden = value ? value != swept.value : strstr(t->plain_name, own) != NULL;
+        bool overridden = value ? value != swept.value : strstr(t->plain_name, own) != nullptr;
         free(own);
         if (overridden) return error_set(e, "the target %s sets this parameter, too; leave one out", t->name);
     }
@@ -366,7 +366,7 @@ static int prepare_point(struct grid *s, uint32_t index, struct error *e) {
     struct compare *k = &s->points[index];
     struct script_set *swept = k->request.sets + s->batch.request.sets_count;
     struct error cause;
-    *k = (struct compare){&s->batch, &s->source, s->batch.request, s->names, w->axes_count ? w : NULL, s->worlds};
+    *k = (struct compare){&s->batch, &s->source, s->batch.request, s->names, w->axes_count ? w : nullptr, s->worlds};
     if (w->axes_count == 0) return compare_prepare(k, e);
     for (uint32_t a = 0; a < w->axes_count; a++)
         k->request.sets[k->request.sets_count++] = (struct script_set){w->axes[a].name, grid_value(s, index, a)};
@@ -389,7 +389,7 @@ static int prepare_point(struct grid *s, uint32_t index, struct error *e) {
 static char *repeating_command(struct grid *s) {
     const struct compare *first = s->points;
     struct run_options o = source_options(&s->source, &s->batch.request);
-    struct buffer out = {0};
+    struct buffer out = {};
     o.seed = first->seeds.first;
     char *plain = compare_command(o, s->names, first->seeds.last);
     buffer_printf(&out, "%s", plain);
@@ -457,7 +457,7 @@ json_t *grid_parameters_json(const struct grid *s, uint32_t point) {
     for (uint32_t a = 0; a < s->sweep.axes_count; a++) {
         const char *value = grid_value(s, point, a);
         json_object_set_new(o, s->sweep.axes[a].name,
-                            s->sweep.axes[a].numeric ? json_real(strtod(value, NULL)) : json_text(value));
+                            s->sweep.axes[a].numeric ? json_real(strtod(value, nullptr)) : json_text(value));
     }
     return o;
 }
@@ -531,7 +531,7 @@ json_t *grid_json(const struct grid *s, bool with_details) {
                           "sweep", names, "all_valid", !compares_not_valid(s->points, w->points_count), "interrupted",
                           (int)interrupt_count, "again", json_text(w->command), "method", json_text(w->method), "knees",
                           knees, "curves", curves, "points", points);
-    double confidence = median_confidence(s->points->seeds_count, &(uint32_t){0});
+    double confidence = median_confidence(s->points->seeds_count, &(uint32_t){});
     return with_unprinted(with_notes(s, o),
                           json_pack("{s:o, s:f}", "figures", figures_json(s), "confidence", confidence));
 }

@@ -141,8 +141,8 @@ static void add_protocol(struct study *s, const struct protocol *p, struct buffe
 }
 
 static int list_protocols(struct study *s, const char *given, struct error *e) {
-    char *copy = given ? xstrdup(given) : NULL, *rest = copy;
-    struct buffer variants = {0};
+    char *copy = given ? xstrdup(given) : nullptr, *rest = copy;
+    struct buffer variants = {};
     int failed = 0;
     for (size_t i = 0; !given && protocol_at(i); i++) add_protocol(s, protocol_at(i), &variants);
     for (const char *name; !failed && (name = strsep(&rest, ","));) {
@@ -179,7 +179,7 @@ static struct compare *compare_for(struct study *s, const struct evidence *v, co
     k->request.options.warmup_ns = v->warmup_s * NS_PER_S;
     for (size_t i = 0; i < EVIDENCE_SETS_MAX && v->sets[i][0]; i++)
         k->request.sets[k->request.sets_count++] = (struct script_set){v->sets[i][0], v->sets[i][1]};
-    return s->batch.load_source(&in->source, v->scenario, e) || compare_prepare(k, e) ? NULL : k;
+    return s->batch.load_source(&in->source, v->scenario, e) || compare_prepare(k, e) ? nullptr : k;
 }
 
 static json_t *method_json(const struct study *s, const struct question *q) {

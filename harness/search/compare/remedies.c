@@ -46,7 +46,7 @@ static bool works(const struct remedy *r) {
     if (!r->has_changes || r->is_impossible) return false;
     o.sets = memcpy(sets, r->sets, sizeof sets);
     route_settings(&o, sets, false);
-    return scenario_check(&o, NULL, &(struct error){""}) == 0;
+    return scenario_check(&o, nullptr, &(struct error){""}) == 0;
 }
 
 static json_t *command_json(const struct remedy *r, const char *more) {
@@ -84,7 +84,7 @@ static struct evidence collect_evidence(const struct compare *k, const json_t *t
             const char *kind = json_text_at(json_array_get(cells, n), "kind");
             v.limits_surge |=
                 strcmp(kind, "surge") == 0 && strchr(marks, '~') && k->results[i].measured.clients < FULL_LOAD_CLIENTS;
-            v.too_few |= strchr(marks, '~') != NULL;
+            v.too_few |= strchr(marks, '~') != nullptr;
             v.timeouts |= strcmp(kind, "fault") == 0 && strchr(marks, '^') && waits_long;
         }
     }
@@ -101,7 +101,7 @@ static void set_clients(struct remedy *r, double needed, double rate) {
 }
 
 static double rate_of(const struct scenario *s) {
-    json_t *parameters = json_loads(s->options_json, 0, NULL);
+    json_t *parameters = json_loads(s->options_json, 0, nullptr);
     double rate = json_number_at(parameters, "rate");
     json_decref(parameters);
     return rate;
@@ -126,28 +126,28 @@ static json_t *with_neutral_clients(const struct compare *k, const struct scenar
         if (!v.all_retry) unset(&r, "timeout");
         set_number(&r, v.some_retry ? "try_timeout" : "timeout", seconds);
     }
-    return works(&r) ? command_json(&r, "") : NULL;
+    return works(&r) ? command_json(&r, "") : nullptr;
 }
 
 /* A closed loop reaches the capacity of any target, whereas a range of rates would have to be guessed. The sweep
  * chooses the length of its runs, unless there are faults. */
 static json_t *with_full_load(const struct compare *k, const struct scenario *s) {
     struct remedy r;
-    if (!s->workload_config || s->nemeses || s->surges.count || k->worlds) return NULL;
+    if (!s->workload_config || s->nemeses || s->surges.count || k->worlds) return nullptr;
     begin(&r, k);
     r.options.time_ns = r.options.warmup_ns = 0;
     unset(&r, "time");
     set(&r, "rate", "0");
     if (s->workload_config->think_ns) set(&r, "think", "0");
     set_number(&r, "clients", FULL_LOAD_CLIENTS);
-    if (!works(&r)) return NULL;
+    if (!works(&r)) return nullptr;
     unset(&r, "clients");
     return command_json(&r, text_printf(" --sweep clients=%d,%d", FULL_LOAD_CLIENTS / 10, FULL_LOAD_CLIENTS));
 }
 
 /* Chooses the region of the leader in the run with the lowest median latency. Faults would move the leader again. */
 static json_t *with_fixed_leader(const struct compare *k, const struct scenario *s) {
-    const struct measured *best = NULL;
+    const struct measured *best = nullptr;
     bool varies = false;
     for (uint32_t i = 0; i < compare_runs_count(k); i++) {
         const struct measured *m = &k->results[i].measured;
@@ -155,12 +155,12 @@ static json_t *with_fixed_leader(const struct compare *k, const struct scenario 
         varies |= best && strcmp(best->leader_region, m->leader_region) != 0;
         if (!best || m->latencies[0].p50_ns < best->latencies[0].p50_ns) best = m;
     }
-    if (!varies || s->leader_nodes || s->nemeses) return NULL;
+    if (!varies || s->leader_nodes || s->nemeses) return nullptr;
 
     struct remedy r;
     begin(&r, k);
     set(&r, "leader", best->leader_region);
-    return works(&r) ? command_json(&r, "") : NULL;
+    return works(&r) ? command_json(&r, "") : nullptr;
 }
 
 static bool has_unfair_runs(const struct compare *k) {

@@ -93,7 +93,7 @@ static bool lacks_its_faults(const struct contrast *c, const struct history *h) 
  * liveness check that is not exercised without a fault has found no outage. */
 static enum neighbour_outcome outcome_of(const struct run_result *r, const struct run_result *failure) {
     const struct check_result *failed = run_deciding_check(failure);
-    bool is_outage = outage_of(failed, NULL);
+    bool is_outage = outage_of(failed, nullptr);
     if (r->verdict == VERDICT_INVALID) return fails_alike(r, failure) ? FAILS : NOT_COUNTED;
     for (const struct check_result *k = r->checks; k < r->checks + r->checks_count; k++)
         if (strcmp(k->name, failed->name) == 0 && k->is_custom == failed->is_custom && k->verdict != VERDICT_VALID &&
@@ -116,7 +116,7 @@ static void run_neighbour(void *ctx, uint64_t index, const volatile sig_atomic_t
         o.branch_seed = seed;
     }
 
-    const struct history *h = worker_run(NULL, &o, o.seed, interrupted, out, &result);
+    const struct history *h = worker_run(nullptr, &o, o.seed, interrupted, out, &result);
     if (!h) return;
     n->trace_hash = result.trace_hash;
     if (!*interrupted && lacks_its_faults(c, h)) n->outcome = outcome_of(&result, c->failure);
@@ -148,7 +148,7 @@ static void run_new_neighbours(struct contrast *c) {
 }
 
 static struct tally tally(const struct contrast *c, uint32_t left_out, uint64_t branch_ns) {
-    struct tally t = {0};
+    struct tally t = {};
     for (const struct neighbour *n = c->neighbours; n < c->neighbours + c->count; n++) {
         if (n->left_out != left_out || n->branch_ns != branch_ns) continue;
         t.tried++;
@@ -247,7 +247,7 @@ static json_t *experiment_json(const struct contrast *c, const struct experiment
                                         json_text(text)));
     free(text);
 
-    struct fault_role role = x->end - x->first > 1 ? (struct fault_role){0} : fault_role_of(c->h, f, slots_of(c));
+    struct fault_role role = x->end - x->first > 1 ? (struct fault_role){} : fault_role_of(c->h, f, slots_of(c));
     if (role.nodes) json_object_set_new(o, "role", json_string(role.is_leader ? "leader" : "follower"));
     if (role.phrase) json_object_set_new(o, "phrase", json_text(text_printf("%s (%s)", role.phrase, role.names)));
     return o;
@@ -255,7 +255,7 @@ static json_t *experiment_json(const struct contrast *c, const struct experiment
 
 static json_t *contrast_json(const struct contrast *c, uint32_t later_faults) {
     json_t *faults = json_array(), *together = json_null();
-    int outcomes[NEIGHBOUR_OUTCOMES] = {0}, other_seeds = 0;
+    int outcomes[NEIGHBOUR_OUTCOMES] = {}, other_seeds = 0;
     for (const struct experiment *x = c->experiments; x < c->experiments + c->experiments_count; x++) {
         if (x->first < x->end) json_array_append_new(faults, experiment_json(c, x));
         if (x->first == x->end) together = experiment_json(c, x);
@@ -276,7 +276,7 @@ static json_t *contrast_json(const struct contrast *c, uint32_t later_faults) {
 static uint64_t failure_end_ns(const struct run_result *r, const struct history *h) {
     const struct check_result *check = run_deciding_check(r);
     if (is_statistical(&check->diagnosis)) return r->main_ns; /* a shorter run would have other percentiles */
-    if (!outage_of(check, NULL)) return graph_failure_ns(r, h);
+    if (!outage_of(check, nullptr)) return graph_failure_ns(r, h);
     return check->to_ns + (check->quiet_ns ? r->world.op_timeout_ns : 0); /* the load must outlast a window */
 }
 

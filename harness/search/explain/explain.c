@@ -26,7 +26,7 @@ static void run_continuation(void *ctx, uint64_t index, const volatile sig_atomi
     struct run_options o = c->options;
     o.branch_ns = c->points[c->count].time_ns;
     o.branch_seed = hash_mix(o.seed, index) | 1;
-    if (worker_run(NULL, &o, o.seed, interrupted, out, NULL) && fails_alike(worker_last_result(), c->failure))
+    if (worker_run(nullptr, &o, o.seed, interrupted, out, nullptr) && fails_alike(worker_last_result(), c->failure))
         memcpy(out->cause, c->failure->cause, sizeof out->cause);
 }
 
@@ -57,7 +57,7 @@ static void measure_curve(struct failure_curve *c, uint64_t failure_ns, uint32_t
     pool.on_report = on_report;
     pool.ctx = c;
     while (c->count < points && !interrupt_count && choose_sample_time(c, failure_ns, &c->points[c->count].time_ns)) {
-        if (pool_run(&pool, NULL) || c->points[c->count].tried < c->seeds) return;
+        if (pool_run(&pool, nullptr) || c->points[c->count].tried < c->seeds) return;
         qsort(c->points, ++c->count, sizeof *c->points, order_u64);
     }
 }
@@ -66,7 +66,7 @@ static void measure_curve(struct failure_curve *c, uint64_t failure_ns, uint32_t
 static const struct point *first_point_failing(const struct failure_curve *c, uint32_t failed) {
     uint32_t i = c->count;
     while (i > 0 && c->points[i - 1].failed >= failed) i--;
-    return i < c->count && c->count >= INITIAL_POINTS ? &c->points[i] : NULL;
+    return i < c->count && c->count >= INITIAL_POINTS ? &c->points[i] : nullptr;
 }
 
 static json_t *time_json(const struct point *p) {
@@ -150,8 +150,8 @@ void explain_for_report(const struct run_options *o, const struct run_result *r,
                         const char *folder) {
     if (!o->target->runs_in_process || world_is_real_time(o->world) || r->events > REPORT_EVENTS_MAX || interrupt_count)
         return;
-    json_t *x = build_explanation(o, r, h, 0, (struct pool){0});   /* a curve takes hundreds of runs */
-    if (!interrupt_count) (void)explanation_save(x, folder, NULL); /* without it, the report says that it has none */
+    json_t *x = build_explanation(o, r, h, 0, (struct pool){});       /* a curve takes hundreds of runs */
+    if (!interrupt_count) (void)explanation_save(x, folder, nullptr); /* without it, the report says that it has none */
     json_decref(x);
 }
 
@@ -169,7 +169,7 @@ json_t *explain_failure(const struct run_options *o, const struct run_result *r,
 
     /* The contrast comes first, because the curve may use up the time. */
     json_t *contrast = json_object();
-    if (outage_of(run_deciding_check(r), NULL)) contrast_write(&fixed, r, h, seen, pool, contrast);
+    if (outage_of(run_deciding_check(r), nullptr)) contrast_write(&fixed, r, h, seen, pool, contrast);
     json_t *x = build_explanation(o, r, h, runs < runs_min ? runs_min : runs, pool);
     json_object_update_new(x, contrast);
     return x;

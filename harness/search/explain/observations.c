@@ -37,7 +37,7 @@ static void count_packet(struct late_link *l, const struct late_packet *p) {
 }
 
 json_t *late_packets_json(const struct observations *seen, const struct run_result *r, const struct history *h) {
-    struct late_link links[NODES_MAX][NODES_MAX] = {0};
+    struct late_link links[NODES_MAX][NODES_MAX] = {};
     /* The final reads come after all faults, so they only reveal what went wrong in an earlier operation. */
     uint32_t op = graph_last_op(run_deciding_check(r), h, false);
     if (op == GRAPH_NONE) return json_null();
@@ -76,7 +76,7 @@ void log_contrast_open(struct log_contrast *c) {
         bool is_new = false;
         uint64_t *number = is_compared(c, &c->logs->lines[i])
                                ? map64_put(&c->patterns, log_pattern(&c->logs->lines[i]), &is_new)
-                               : NULL;
+                               : nullptr;
         if (is_new) *number = c->patterns_count++;
     }
     c->seen_until_ns = shared_calloc(table_bytes(c));
@@ -105,7 +105,7 @@ struct candidate { /* of all lines with one pattern, the first of those that set
 static struct candidate rate_line(const struct log_contrast *c, const struct log_line *line, uint64_t pattern,
                                   const struct neighbour *neighbours, uint32_t count) {
     struct candidate k = {.line = line};
-    uint32_t all[NEIGHBOUR_OUTCOMES] = {0};
+    uint32_t all[NEIGHBOUR_OUTCOMES] = {};
     for (uint32_t i = 0; i < count; i++) {
         const struct neighbour *n = &neighbours[i];
         if (n->branch_ns == OTHER_SEED) continue;

@@ -15,7 +15,7 @@ struct story {
 
 static json_t *description(const struct story *s, uint32_t step,
                            void (*describe)(const struct graph *, const struct history *, uint32_t, struct buffer *)) {
-    struct buffer text = {0};
+    struct buffer text = {};
     describe(s->graph, s->history, step, &text);
     json_t *o = json_text(text.size ? (char *)text.data : "");
     buffer_free(&text);

@@ -29,11 +29,11 @@ static json_t *receiver_in(json_t *receivers, int node) {
 
 static void add_sender(json_t *traffic, const struct graph *g, int node) {
     json_t *by_kind = json_object();
-    struct buffer kind = {0};
+    struct buffer kind = {};
     for (uint32_t i = 0; i < g->messages_count; i++) {
         const struct graph_message *m = &g->messages[i];
         if (m->from != node) continue;
-        const char *request = m->request == GRAPH_NONE ? NULL : g->messages[m->request].text;
+        const char *request = m->request == GRAPH_NONE ? nullptr : g->messages[m->request].text;
         kind.size = 0;
         append_kind(&kind, m->text);
         buffer_printf(&kind, "\n");

@@ -30,7 +30,7 @@ static const struct target *selecting_target(const struct target *t) {
 }
 
 static void add_service_notes(const struct target *t, json_t *notes) {
-    struct buffer left_out = {0}, stock = {0};
+    struct buffer left_out = {}, stock = {};
     for (uint32_t i = 0; i < t->services.count; i++) {
         const struct target *own = &t->of_service[i];
         if (t->services.list[i].is_suite) continue;
@@ -92,12 +92,12 @@ int hunt_code_open(struct hunt *h, struct error *e) {
     const struct shard *s = h->batch.shard;
     if (!h->with_code_coverage || !t->third_party) return 0;
     if (t->services.count && services_third_party_code(&t->services) == first_nodes(services_size(&t->services))) {
-        note_counts_add(&h->batch.notes, NOTE_STOCK_IMAGES, NULL);
+        note_counts_add(&h->batch.notes, NOTE_STOCK_IMAGES, nullptr);
         return 0;
     }
 
-    char *path = shard_is_part(s) ? xformat("%s/" COVERAGE_JOURNAL, s->folder) : NULL;
-    h->code = code_coverage_open(t->file ? third_party_own_code(selecting->file) : NULL, t->program, path, e);
+    char *path = shard_is_part(s) ? xformat("%s/" COVERAGE_JOURNAL, s->folder) : nullptr;
+    h->code = code_coverage_open(t->file ? third_party_own_code(selecting->file) : nullptr, t->program, path, e);
     free(path);
     for (size_t i = 0; h->code && s && i < s->merged_count; i++) {
         path = xformat("%.*s" COVERAGE_JOURNAL, (int)(basename(s->merged[i]) - s->merged[i]), s->merged[i]);
@@ -125,7 +125,7 @@ static const char *name_file(json_t *summary, const char *kind, bool is_wanted, 
     json_object_set_new(summary, kind, is_wanted ? json_text(path) : json_null());
     if (!is_wanted) remove(path); /* it would be taken for a result of this hunt */
     folder_make_parents(path);
-    return is_wanted ? path : NULL;
+    return is_wanted ? path : nullptr;
 }
 
 static int save(const struct hunt *h, json_t *summary, const struct buffer *lcov, struct error *e) {
@@ -145,7 +145,7 @@ static int save(const struct hunt *h, json_t *summary, const struct buffer *lcov
 
 json_t *hunt_code_result(const struct hunt *h) {
     static const char *const files[] = {"json", "lcov"}, *const lists[] = {"packages", "files", "functions"};
-    struct buffer lcov = {0};
+    struct buffer lcov = {};
     struct error e;
     if (!h->code) return json_null();
     json_t *summary = summarize(h, &lcov), *notes = json_object_get(summary, "notes");

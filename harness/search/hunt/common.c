@@ -49,7 +49,7 @@ static bool is_derived(const struct scenario *k, const char *name) {
 }
 
 static json_t *read_parameters(const struct scenario *k, const json_t *choices) {
-    json_t *all = json_loads(k->options_json, 0, NULL), *texts = json_object(), *value;
+    json_t *all = json_loads(k->options_json, 0, nullptr), *texts = json_object(), *value;
     const char *name;
     json_object_foreach(all, name, value) {
         if (json_object_get(choices, name) || is_derived(k, name)) continue;
@@ -67,7 +67,8 @@ static json_t *read_settings(const struct scenario *k) {
     json_t *texts = json_object();
     for (uint32_t i = 0; i < k->target_settings.count; i++)
         json_object_set_new(texts, k->target_settings.items[i].key, json_text(k->target_settings.items[i].value));
-    char **all = k->target->file ? third_party_settings(k->target->file, k->target->spec, &(struct error){""}) : NULL;
+    char **all =
+        k->target->file ? third_party_settings(k->target->file, k->target->spec, &(struct error){""}) : nullptr;
     for (char **at = all; at && *at; at += 2) json_object_set_new(texts, at[0], json_text(at[1]));
     if (all) third_party_settings_free(all);
     return texts;
@@ -77,9 +78,9 @@ static json_t *read_settings(const struct scenario *k) {
 static struct draw draw_of(struct run_options o, uint64_t seed) {
     o.seed = seed;
     struct script *s = run_load_script(&o, &(struct error){""});
-    if (!s) return (struct draw){0};
+    if (!s) return (struct draw){};
     const struct scenario *k = script_scenario(s);
-    json_t *choices = json_loads(k->choices_json ? k->choices_json : "{}", 0, NULL);
+    json_t *choices = json_loads(k->choices_json ? k->choices_json : "{}", 0, nullptr);
     struct draw d = {{[CHOICES] = choices, [PARAMETERS] = read_parameters(k, choices), [SETTINGS] = read_settings(k)}};
     script_free(s);
     return d;
@@ -158,7 +159,7 @@ struct search {
 };
 
 static struct split split_by(const struct search *s, const struct option *o) {
-    struct split out = {0};
+    struct split out = {};
     for (size_t i = 0; i < s->all->hunt->sample_count; i++) {
         if (s->gone[i]) continue;
         (*(s->has_cause[i] ? &out.failed : &out.others))++;
@@ -169,7 +170,7 @@ static struct split split_by(const struct search *s, const struct option *o) {
 
 /* Returns NULL if chance could explain each option. The limit is divided among the options that split the seeds. */
 static struct option *best_option(const struct search *s) {
-    struct option *best = NULL;
+    struct option *best = nullptr;
     double least = 1, tried = 0;
     for (size_t i = 0; i < s->all->options_count; i++) {
         struct option *o = &s->all->options[i];
@@ -183,7 +184,7 @@ static struct option *best_option(const struct search *s) {
         least = chance;
         best = o;
     }
-    return least * tried <= CHANCE_MAX ? best : NULL;
+    return least * tried <= CHANCE_MAX ? best : nullptr;
 }
 
 /* Returns the value of --set that also forbids this choice. `given` lists the allowed or the forbidden ones. */
@@ -239,7 +240,7 @@ static json_t *options_json(const struct search *s) {
     struct script_set sets[2 * SETS_MAX + OPTIONS_MAX];
     const struct run_options *before = &s->all->hunt->options;
     struct run_options o = apply_options(s, sets);
-    struct buffer text = {0};
+    struct buffer text = {};
     if (o.target != before->target) run_add_option(&text, "--target", o.target->spec);
     for (size_t i = 0; i < o.sets_count; i++)
         if (i >= before->sets_count || sets[i].value != before->sets[i].value)
@@ -285,7 +286,7 @@ static void choose_options(struct search *s) {
  *| cause. The JSON has the advice in the `common` field of each cause, including known causes. */
 json_t *commonalities_of(struct commonalities *c, const bool *has_cause) {
     size_t count = c->hunt->sample_count;
-    struct split all = {0};
+    struct split all = {};
     for (size_t i = 0; i < count; i++) (*(has_cause[i] ? &all.failed : &all.others))++;
     if (all.failed < SEEDS_MIN || all.others == 0) return json_null();
     if (!c->draws) load_draws(c);

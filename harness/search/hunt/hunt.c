@@ -53,7 +53,7 @@ static bool group_sorts_before(const json_t *group, const json_t *other) {
 static json_t *sort_groups(json_t *groups) {
     json_t *sorted = json_object(), *group;
     while (json_object_size(groups)) {
-        const char *name, *first = NULL;
+        const char *name, *first = nullptr;
         json_object_foreach(groups, name, group) {
             if (!first || group_sorts_before(group, json_object_get(groups, first))) first = name;
         }
@@ -277,9 +277,9 @@ static void add_commonalities(const struct hunt *h) {
 
 /* Without this folder, the hunt runs a failing seed again to store it. */
 static char *make_scratch(const struct hunt *h) {
-    if (!h->keep_going || !h->stores_causes || h->batch.real_time || h->options.target->runs_in_process) return NULL;
+    if (!h->keep_going || !h->stores_causes || h->batch.real_time || h->options.target->runs_in_process) return nullptr;
     char *pattern = xformat("%s/harrow-hunt-XXXXXX", temporary_folder());
-    char *path = mkdtemp(pattern) ? realpath(pattern, NULL) : NULL;
+    char *path = mkdtemp(pattern) ? realpath(pattern, nullptr) : nullptr;
     free(pattern);
     return path;
 }
@@ -287,11 +287,11 @@ static char *make_scratch(const struct hunt *h) {
 static void add_notes(struct hunt *h) {
     json_t **notes = &h->batch.notes;
     coverage_note_if_full(h->coverage, notes);
-    if (tally_is_full(h->repeated)) note_counts_add(notes, NOTE_TOO_MANY_CAUSES, NULL);
-    if (!h->failed && h->batch.totals.done > h->unknown && !h->faults) note_counts_add(notes, NOTE_NO_FAULTS, NULL);
+    if (tally_is_full(h->repeated)) note_counts_add(notes, NOTE_TOO_MANY_CAUSES, nullptr);
+    if (!h->failed && h->batch.totals.done > h->unknown && !h->faults) note_counts_add(notes, NOTE_NO_FAULTS, nullptr);
 
     size_t cut = json_array_size(h->cut_seeds);
-    struct buffer text = {0};
+    struct buffer text = {};
     for (size_t i = 0; i < cut; i++)
         buffer_printf(&text, "%s%lld", i ? ", " : "", json_integer_value(json_array_get(h->cut_seeds, i)));
     if (cut)
@@ -435,7 +435,7 @@ static json_t *replays_of_causes(const struct hunt *h, json_t *causes) {
 
 static void add_application(const struct hunt *h, json_t *root) {
     struct failure_groups groups = coverage_test_failures(h->coverage);
-    struct buffer text = {0};
+    struct buffer text = {};
     failure_groups_print(&groups, "seed", &text);
     json_object_set_new(root, "test_failures", failure_groups_json(&groups));
     json_object_set_new(json_object_get(root, UNPRINTED), "failed_tests", json_text(buffer_text(&text)));
@@ -634,18 +634,18 @@ static const char *first_served(const struct run_options *o, struct furthest_try
              i < sizeof workloads / sizeof *workloads && !(o->observers.interrupts && *o->observers.interrupts); i++)
             if (is_named_after(o->target->name, workloads[i]) == named && serves(o, workloads[i], furthest))
                 return workloads[i];
-    return NULL;
+    return nullptr;
 }
 
 /* Many programs rely on the ids of Maelstrom's --node-count. With others, they may crash or stay silent. */
 const char *hunt_find_workload(const struct run_options *o, struct error *e) {
-    struct furthest_try furthest = {0};
+    struct furthest_try furthest = {};
     const char *found = first_served(o, &furthest);
     if (found) return found;
     char *spec = xformat("%s:first_id=0", o->target->spec);
     struct run_options from_0 = *o;
     from_0.target = target_of(spec);
-    found = o->target->counts_from_0 ? NULL : first_served(&from_0, &(struct furthest_try){0});
+    found = o->target->counts_from_0 ? nullptr : first_served(&from_0, &(struct furthest_try){});
     if (found)
         error_set(e,
                   "%s serves the workload %s only if the ids of the nodes begin at n0, as with Maelstrom's "
@@ -657,5 +657,5 @@ const char *hunt_find_workload(const struct run_options *o, struct error *e) {
                   "was %s",
                   o->target->spec, furthest.why.text);
     free(spec);
-    return NULL;
+    return nullptr;
 }

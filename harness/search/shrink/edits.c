@@ -34,7 +34,7 @@ static uint32_t renumber_mask(uint32_t mask, const uint8_t *numbers) {
 /* Returns false if nothing is left of the event. */
 static bool renumber_event(struct journal_event *e, const uint8_t *numbers) {
     struct change_condition *c = &e->spec.change;
-    uint32_t links[ENDPOINTS_MAX] = {0}, linked = 0;
+    uint32_t links[ENDPOINTS_MAX] = {}, linked = 0;
     e->spec.nodes = renumber_mask(e->spec.nodes, numbers);
     EACH_FAULT_FIELD(row)
         if (row->unit == FAULT_NODES)
@@ -171,7 +171,7 @@ static bool remove_nemesis(struct plan *p, uint32_t n) {
     return true;
 }
 
-const struct edit edits_of_nemeses[] = {{count_events, remove_nemesis}, {NULL, NULL}};
+const struct edit edits_of_nemeses[] = {{count_events, remove_nemesis}, {nullptr, nullptr}};
 
 static uint32_t count_setting_parts(const struct plan *p) {
     return count_list_parts(p->settings.count);
@@ -300,7 +300,7 @@ const struct edit edits_that_remove[] = {{eight_changes, shorten_run},
                                          {count_spans, cut_time_span},
                                          {count_event_pairs, merge_events},
                                          {eight_changes, remove_added_requests},
-                                         {NULL, NULL}};
+                                         {nullptr, nullptr}};
 
 static uint32_t count_reset_steps(const struct plan *p) {
     return plan_is_standalone(p) && !p->origin->liveness ? SETTINGS_COUNT : 0;
@@ -324,7 +324,7 @@ static bool reset_settings(struct plan *p, uint32_t n) {
  * (2). */
 static bool renumber_clients(struct plan *p, uint32_t n) {
     if (n > 2 || !plan_is_standalone(p) || !p->has_ops || p->world.regions.count) return false;
-    uint32_t before = p->world.clients, nodes = plan_founders(p), used[NODES_MAX] = {0};
+    uint32_t before = p->world.clients, nodes = plan_founders(p), used[NODES_MAX] = {};
     uint32_t *numbers = xcalloc(before, sizeof *numbers);
     p->world.clients = 1;
     for (struct plan_op *op = p->ops; op < plan_ops_end(p); op++) {
@@ -401,7 +401,7 @@ static bool round_times(struct plan *p, uint32_t n) {
 
 const struct edit edits_that_simplify[] = {{count_reset_steps, reset_settings}, {eight_changes, renumber_clients},
                                            {eight_changes, simplify_values},    {count_event_edits, simplify_event},
-                                           {count_roundings, round_times},      {NULL, NULL}};
+                                           {count_roundings, round_times},      {nullptr, nullptr}};
 
 static bool lengthen_run(struct plan *p, uint32_t n) {
     p->time_ns += DECISECOND_NS << n;
@@ -431,4 +431,4 @@ static bool add_ops(struct plan *p, uint32_t n) {
     return p->ops_count > before;
 }
 
-const struct edit edits_that_add[] = {{eight_changes, lengthen_run}, {count_added_ops, add_ops}, {NULL, NULL}};
+const struct edit edits_that_add[] = {{eight_changes, lengthen_run}, {count_added_ops, add_ops}, {nullptr, nullptr}};

@@ -31,13 +31,13 @@ static bool can_move_faults(const struct plan *p) {
 /* Runs the plan, and returns it with the events of that run, which know their leaders. Sets *events to its cost. */
 static struct plan observe(const struct plan *p, uint64_t *events) {
     struct plan seen = plan_copy(p);
-    struct buffer text = {0};
-    struct journal journal = {0};
-    struct run_result result = {0};
+    struct buffer text = {};
+    struct journal journal = {};
+    struct run_result result = {};
     struct run_options o = plan_write(p, &text);
     o.journal = &journal;
     o.observers.shows_slow_start = false;
-    bool ran = run_once(&o, &result, NULL) == 0;
+    bool ran = run_once(&o, &result, nullptr) == 0;
     *events = ran ? result.events : p->origin->events;
     for (struct journal_event *e = seen.events; e < plan_events_end(&seen); e++) {
         e->leader = NODE_NONE;
@@ -124,11 +124,11 @@ static struct form original_form(const struct plan *shrunk) {
 }
 
 static bool is_listed(const struct form *forms, size_t count, const struct plan *p) {
-    struct buffer text = {0};
+    struct buffer text = {};
     bool found = false;
     plan_write(p, &text);
     for (size_t i = 0; i < count && !found; i++) {
-        struct buffer other = {0};
+        struct buffer other = {};
         plan_write(&forms[i].plan, &other);
         found = strcmp(buffer_text(&text), buffer_text(&other)) == 0;
         buffer_free(&other);

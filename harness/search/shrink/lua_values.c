@@ -59,7 +59,7 @@ static const char *put_json(struct buffer *out, const char *at) {
 
 void put_value(struct buffer *out, const char *before, const struct history *h, struct value v, struct map64 *numbers) {
     if (v.kind == VALUE_INT && numbers) {
-        uint64_t *number = map64_put(numbers, (uint64_t)v.integer, NULL);
+        uint64_t *number = map64_put(numbers, (uint64_t)v.integer, nullptr);
         if (*number == 0) *number = numbers->count;
         v.integer = (int64_t)*number;
     }

@@ -41,10 +41,10 @@ static void copy_needed_sets(struct plan_origin *origin) {
 }
 
 int plan_record(const struct run_options *o, struct plan_origin *origin, struct plan *out, struct error *e) {
-    struct journal journal = {0};
+    struct journal journal = {};
     struct run_result result;
     *origin = (struct plan_origin){.options = *o, .runner = runner_new()};
-    origin->options.rundb = NULL;
+    origin->options.rundb = nullptr;
     struct run_options recorded = origin->options;
     recorded.journal = &journal;
     recorded.observers.shows_slow_start = false;
@@ -82,8 +82,8 @@ int plan_record(const struct run_options *o, struct plan_origin *origin, struct 
     origin->events = result.events;
     origin->violation_ns = graph_failure_ns(&result, origin->history);
     snprintf(origin->cause, sizeof origin->cause, "%s", result.cause);
-    origin->options.cause = origin->has_other_causes ? origin->cause : NULL;
-    origin->options.test_file = NULL;
+    origin->options.cause = origin->has_other_causes ? origin->cause : nullptr;
+    origin->options.test_file = nullptr;
     out->has_ops = can_list_ops(origin) && !depends_on_timing(check);
     out->time_ns = origin->options.time_ns ? origin->options.time_ns : origin->scenario->time_ns;
     out->end_ns = result.main_ns;
@@ -167,7 +167,7 @@ static void add_message_fault(void *ctx, const struct trace_note *n) {
             !(e->spec.links[n->node] >> n->peer & 1))
             continue;
         struct bytes name = bytes_of(n->text, strcspn(n->text, " "));
-        uint64_t nth = ++*map64_put(&x->seen, hash_bytes(name, i << 16 | (uint32_t)n->node << 8 | n->peer), NULL);
+        uint64_t nth = ++*map64_put(&x->seen, hash_bytes(name, i << 16 | (uint32_t)n->node << 8 | n->peer), nullptr);
         if (!hit || !frame_affected(&e->spec.link, &n->fate, false) || x->named.count > MESSAGES_MAX) continue;
         hit = false;
         struct journal_event one = {
@@ -183,11 +183,11 @@ static void add_message_fault(void *ctx, const struct trace_note *n) {
 bool plan_split_message_faults(struct plan *p) {
     if (!p->origin->options.target->runs_in_process) return false;
     struct message_search x = {.plan = p};
-    struct buffer text = {0};
+    struct buffer text = {};
     struct run_options o = plan_write(p, &text);
     o.observers.note = add_message_fault;
     o.observers.trace_ctx = &x;
-    bool named = run_once(&o, NULL, NULL) == 0 && x.named.count && x.named.count <= MESSAGES_MAX;
+    bool named = run_once(&o, nullptr, nullptr) == 0 && x.named.count && x.named.count <= MESSAGES_MAX;
     for (uint32_t i = 0; i < p->events_count; i++) {
         ARRAY_ROOM(x.named.events, x.named.count, x.named.capacity);
         if (!hits_random_messages(&p->events[i])) x.named.events[x.named.count++] = p->events[i];

@@ -64,16 +64,16 @@ static void put_named_links(struct buffer *out, const struct services *services,
 /* Returns the selector for these nodes of an event, or NULL if the plan has none for them. */
 static const char *role_of(const struct plan *p, const struct journal_event *e, uint32_t mask) {
     uint32_t all = first_nodes(p->world.nodes), there = e->moment[0] ? 1u << e->moment_node : 0;
-    if (!p->uses_roles || mask & ~all) return NULL;
+    if (!p->uses_roles || mask & ~all) return nullptr;
     if (mask == all) return "all";
     if (there)
-        return mask == there ? "there" : mask == (all & ~there) ? "others" : mask_count(mask) == 1 ? "peer" : NULL;
-    if (e->leader == NODE_NONE) return NULL;
+        return mask == there ? "there" : mask == (all & ~there) ? "others" : mask_count(mask) == 1 ? "peer" : nullptr;
+    if (e->leader == NODE_NONE) return nullptr;
     uint32_t leader = 1u << e->leader;
     return mask == leader            ? "leader"
            : mask == (all & ~leader) ? "followers"
            : mask_count(mask) == 1   ? "follower"
-                                     : NULL;
+                                     : nullptr;
 }
 
 /* Writes the two ends of a link fault as roles, if both have one. A random follower and the rest of the cluster are
@@ -111,7 +111,7 @@ static void put_links(struct buffer *out, const struct plan *p, const struct ser
     } else if (services->count) {
         put_named_links(out, services, links, from);
     } else {
-        for (uint32_t i = 0; from >> i; i++) put_nodes(out, NULL, i ? ", " : ", links = { ", links[i]);
+        for (uint32_t i = 0; from >> i; i++) put_nodes(out, nullptr, i ? ", " : ", links = { ", links[i]);
         buffer_printf(out, " }");
     }
 }
@@ -132,7 +132,7 @@ static void put_field(struct buffer *out, const struct plan *p, const struct fau
             buffer_seconds(out, "", (uint64_t)value);
         break;
     case FAULT_OFFSET: buffer_seconds(out, value < 0 ? "-" : "", (uint64_t)labs(value)); break;
-    case FAULT_NODES: put_nodes(out, NULL, "", (uint32_t)value); break;
+    case FAULT_NODES: put_nodes(out, nullptr, "", (uint32_t)value); break;
     case FAULT_TEXT: put_text_field(out, (const char *)spec + row->offset); break;
     default: buffer_printf(out, "%ld", value);
     }
@@ -172,7 +172,7 @@ static const char *operation_name(const struct plan *p, uint32_t op) {
 
 static void put_ops(struct buffer *out, const struct plan *p) {
     const struct history *h = p->origin->history;
-    struct map64 numbers = {0};
+    struct map64 numbers = {};
     buffer_printf(out, OPERATIONS_BEGIN "%s", p->ops_count ? "\n" : "");
     for (const struct plan_op *op = p->ops; op < plan_ops_end(p); op++) {
         put_time(out, p, "    { at = ", op->at_ns);
@@ -180,7 +180,7 @@ static void put_ops(struct buffer *out, const struct plan *p) {
         put_string(out, ", f = ", bytes_str(operation_name(p, op->op)));
         if (op->key != NO_STRING) put_string(out, ", key = ", history_text_bytes(h, op->key));
         if (h->argument[op->op].kind != VALUE_NIL)
-            put_value(out, ", value = ", h, h->argument[op->op], p->renumbered ? &numbers : NULL);
+            put_value(out, ", value = ", h, h->argument[op->op], p->renumbered ? &numbers : nullptr);
         buffer_printf(out, " },\n");
     }
     buffer_printf(out, "%s},\n", p->ops_count ? "  " : "");
@@ -212,7 +212,8 @@ static void put_workload(struct buffer *out, const struct plan *p) {
     const struct workload_config *c = k->workload_config;
     unsigned long keys = 1;
     for (const struct plan_op *op = p->ops; c && op < plan_ops_end(p); op++) {
-        unsigned long key = op->key == NO_STRING ? 0 : strtoul(history_text(p->origin->history, op->key) + 1, NULL, 10);
+        unsigned long key =
+            op->key == NO_STRING ? 0 : strtoul(history_text(p->origin->history, op->key) + 1, nullptr, 10);
         if (key >= keys) keys = key + 1;
     }
     const struct target *t = p->origin->options.target;
@@ -243,7 +244,7 @@ static const struct scenario_check *failed_scenario_check(const struct plan_orig
     const struct scenario *k = origin->scenario;
     for (size_t i = 0; i < k->checks_count && k->own_checks; i++)
         if (strcmp(k->checks[i].name, origin->check) == 0) return &k->checks[i];
-    return NULL;
+    return nullptr;
 }
 
 static void put_check(struct buffer *out, const struct scenario_check *c) {
@@ -305,7 +306,7 @@ static void put_setting(struct buffer *out, const struct setting_row *row, const
 
 /* Writes the settings of one table of the scenario that do not have their defaults. */
 static void put_settings(struct buffer *out, const char *table, const struct world_config *w) {
-    struct buffer fields = {0}; /* each begins with a comma */
+    struct buffer fields = {}; /* each begins with a comma */
     EACH_SETTING(row)
         if (setting_is_in(row, table) && must_write(row->id, w)) put_setting(&fields, row, w);
     if (fields.size) buffer_printf(out, "  %s = {%.*s },\n", table, (int)fields.size - 1, fields.data + 1);
@@ -332,7 +333,7 @@ bool plan_is_standalone(const struct plan *p) {
 /* Returns the scenario to embed. If the original file is itself the output of plan_write, and this plan replaces all
  * its changes, returns only the scenario embedded in that file. So a file does not grow each time it is shrunk. */
 static struct bytes scenario_to_embed(const struct plan *p) {
-    const char *text = p->origin->text, *begin = strstr(text, ORIGINAL_BEGIN), *end = NULL;
+    const char *text = p->origin->text, *begin = strstr(text, ORIGINAL_BEGIN), *end = nullptr;
     for (const char *at = begin; at && (at = strstr(at + 1, ORIGINAL_END CHANGES_BEGIN));) end = at;
     if (!end || !p->has_timeline || (!p->has_ops && strstr(end, OPERATIONS_BEGIN))) return bytes_str(text);
     begin += strlen(ORIGINAL_BEGIN);
@@ -340,7 +341,7 @@ static struct bytes scenario_to_embed(const struct plan *p) {
 }
 
 static void embed_scenario(struct buffer *out, struct bytes text) {
-    (void)lua_source(&text, NULL);
+    (void)lua_source(&text, nullptr);
     buffer_printf(out, ORIGINAL_BEGIN);
     put_without_pragmas(out, text);
     buffer_printf(out, ORIGINAL_END);
@@ -348,8 +349,8 @@ static void embed_scenario(struct buffer *out, struct bytes text) {
 
 static struct run_options run_options_for(const struct plan *p, bool standalone) {
     struct run_options o = p->origin->options;
-    o.generated = NULL;                      /* the plan's text has it */
-    o.revealed = (struct revealed_needs){0}; /* and this, too */
+    o.generated = nullptr;                  /* the plan's text has it */
+    o.revealed = (struct revealed_needs){}; /* and this, too */
     o.seed = p->seed;
     o.time_ns = standalone ? 0 : p->time_ns;
     o.sets = p->origin->sets;
@@ -387,8 +388,8 @@ static void put_regression(struct buffer *out, const struct plan *p) {
 /* Appends a part of a target's spec. If that is the path of a file, it is made relative to the test's directory. A file
  * in another tree, such as /opt, does not move with the test. */
 static void put_path(struct buffer *out, const char *directory, const char *part, bool is_path) {
-    char *own = is_path && directory ? absolute_folder_of(part) : NULL;
-    char *relative = own ? relative_path(directory, part) : NULL;
+    char *own = is_path && directory ? absolute_folder_of(part) : nullptr;
+    char *relative = own ? relative_path(directory, part) : nullptr;
     bool is_near = own && (*part != '/' || strncmp(own, directory, strcspn(directory + 1, "/") + 2) == 0);
     if (is_near && access(part, F_OK) == 0)
         buffer_printf(out, HERE "/%s", relative);
@@ -401,8 +402,8 @@ static void put_path(struct buffer *out, const char *directory, const char *part
 /* Returns the target for the pragma, which the caller frees. Its file, `bin` and `image` can be paths. */
 static char *pinned_target(const struct plan *p) {
     const char *given = p->origin->options.target->spec, *spec = target_reachable_spec(given);
-    char *directory = p->test_path ? absolute_folder_of(p->test_path) : NULL;
-    struct buffer out = {0};
+    char *directory = p->test_path ? absolute_folder_of(p->test_path) : nullptr;
+    struct buffer out = {};
     for (const char *at = spec; *at; at += *at == ':') {
         size_t size = third_party_name_size(at), key_size = at == spec ? 0 : strcspn(at, "=") + 1;
         char *key = xformat("%.*s", (int)key_size, at), *value = xformat("%.*s", (int)(size - key_size), at + key_size);
@@ -424,7 +425,7 @@ static char *pinned_target(const struct plan *p) {
 static void put_check_directory(struct buffer *out, const struct plan *p) {
     const char *directory = p->origin->scenario->check_directory;
     if (!directory) return;
-    char *base = p->test_path ? absolute_folder_of(p->test_path) : NULL, *inside = xformat("%s/.", directory);
+    char *base = p->test_path ? absolute_folder_of(p->test_path) : nullptr, *inside = xformat("%s/.", directory);
     char *path = base ? relative_path(base, inside) : xstrdup(inside);
     size_t size = strlen(path);
     put_string(out, "  directory = ", bytes_of(path, size > strlen("/.") ? size - strlen("/.") : size));

@@ -101,7 +101,7 @@ static struct trial *trial_at(const struct contest *c, uint64_t index, uint64_t 
 static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
     uint64_t seed;
     const struct trial *t = trial_at(ctx, index, &seed);
-    worker_run(NULL, &t->options, seed, interrupted, out, NULL);
+    worker_run(nullptr, &t->options, seed, interrupted, out, nullptr);
     out->interrupted |= *interrupted != 0; /* this is not the run of its seed */
 }
 
@@ -298,7 +298,7 @@ struct regression_test regression_test_make(const struct shrunk *s, const struct
     struct form forms[FORMS_MAX];
     struct trial trials[FORMS_MAX];
     struct contest c = {how, s->cause, budget_of(s->plan, how->runs_max), .trials = trials};
-    struct trial nothing = {0}, measured = {0}, *winner = &nothing;
+    struct trial nothing = {}, measured = {}, *winner = &nothing;
     checks_use_work_clock(true);
     c.stopped_early = interrupt_count || (how->deadline_wall_ns && monotonic_ns() >= how->deadline_wall_ns);
     size_t count = c.count = c.stopped_early ? 0 : forms_of(s->plan, forms);

@@ -56,10 +56,10 @@ static void find_unknown_checks(const struct plan *p, struct run_options o, cons
                                 struct pool_report *out) {
     bool planted = *o.mutant;
     if (!planted && !p->origin->broke_invariant) return;
-    struct pool_report fixed = {0};
+    struct pool_report fixed = {};
     o.mutant = "";
     o.invariants &= planted;
-    worker_run(NULL, &o, o.seed, interrupted, &fixed, NULL);
+    worker_run(nullptr, &o, o.seed, interrupted, &fixed, nullptr);
     bool fails = planted && pool_failed(&fixed);
     out->unknown_checks = fixed.unknown_checks | (fails ? ALSO_FAILS_BIT : 0);
     snprintf(out->undecided, sizeof out->undecided, "%.*s", (int)sizeof out->undecided - 1,
@@ -68,10 +68,10 @@ static void find_unknown_checks(const struct plan *p, struct run_options o, cons
 
 static void run_attempt(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
     const struct search *s = ctx;
-    struct buffer text = {0};
+    struct buffer text = {};
     struct plan p = candidate_plan(s, index);
     struct run_options o = plan_write(&p, &text);
-    const struct history *h = worker_run(NULL, &o, o.seed, interrupted, out, NULL);
+    const struct history *h = worker_run(nullptr, &o, o.seed, interrupted, out, nullptr);
     bool same = out->verdict == VERDICT_INVALID && strcmp(out->cause, s->cause) == 0;
     if (same && s->expensive) out->end_ns = graph_failure_ns(worker_last_result(), h) + SLACK_NS;
     if (same) find_unknown_checks(&p, o, interrupted, out);
@@ -165,11 +165,11 @@ static bool try_round(struct search *s, const struct edit *edit, uint32_t *next,
                         .totals = &s->round,
                         .ctx = s};
     s->lowest = (struct pool_report){.index = pool.count};
-    bool broken = pool.count && pool_run(&pool, NULL), kept = !broken && s->lowest.verdict == VERDICT_INVALID;
+    bool broken = pool.count && pool_run(&pool, nullptr), kept = !broken && s->lowest.verdict == VERDICT_INVALID;
     uint64_t runs = s->lowest.index < pool.count ? s->lowest.index + 1 : pool.count;
     bool late = is_past_deadline(s) && s->round.done < wanted;
     if (late || interrupt_count) runs = MIN(runs, s->round.done);
-    s->round = (struct pool_totals){0};
+    s->round = (struct pool_totals){};
     s->out_of_time |= late;
     s->stopped_early |= broken || late || interrupt_count || (!kept && pool.count < wanted);
     s->spent.events += runs * s->result.events;
@@ -219,7 +219,7 @@ static bool change_nothing(struct plan *p, uint32_t n) {
 static bool best_plan_fails(struct search *s, uint32_t seeds) {
     uint64_t unknown_checks = s->result.unknown_checks;
     s->result.unknown_checks = UINT64_MAX;
-    if (try_edit(s, &(struct edit){one_change, change_nothing}, &(uint32_t){0}, seeds)) return true;
+    if (try_edit(s, &(struct edit){one_change, change_nothing}, &(uint32_t){}, seeds)) return true;
     s->result.unknown_checks = unknown_checks;
     return false;
 }
@@ -365,7 +365,7 @@ int shrink(const struct run_options *o, const struct shrink_options *how, struct
     struct search s = {.how = how, .limit = {how->runs_max, UINT64_MAX}, .expensive = !o->target->runs_in_process};
     s.start_wall_ns = monotonic_ns();
     bool again = true;
-    *out = (struct shrunk){0};
+    *out = (struct shrunk){};
     if (o->sets_count > sizeof out->sets / sizeof *out->sets) return error_set(e, "the run has too many --set options");
     if (!how->runs_max && s.expensive) s.limit.runs = RUNS_DEFAULT_EXPENSIVE;
     if (!how->runs_max && !s.expensive) s.limit = (struct search_cost){RUNS_DEFAULT, EVENTS_DEFAULT};
@@ -374,7 +374,7 @@ int shrink(const struct run_options *o, const struct shrink_options *how, struct
     if (!failed && again && !s.out_of_time) {
         struct shrunk shorter = *out;
         shorter.options.sets = shorter.sets;
-        *out = (struct shrunk){0};
+        *out = (struct shrunk){};
         again = s.stopped_early = false;
         failed = record_and_search(&s, &shorter.options, &again, out, e);
         if (failed == PLAN_INTERRUPTED) { /* keep what the first search has found */

@@ -40,7 +40,7 @@ static bool was_skipped(const struct check_result *c) {
 static bool serves_without_faults(const struct history *h, bool *any) {
     struct {
         bool ended_early, served_early, called, served;
-    } kinds[OP_CUSTOM + 256] = {0};
+    } kinds[OP_CUSTOM + 256] = {};
     for (uint32_t op = 0; op < h->count; op++) {
         bool is_load = history_is_load(h, op), is_served = history_answered(h, op);
         bool is_early = is_load && h->faults_count && h->complete_ns[op] < h->faults[0].start_ns;
@@ -106,7 +106,7 @@ bool exercises_restore(const struct suite *s, const struct test *t, const struct
     for (size_t i = 0; i < json_array_size(log); i++)
         if (!tally_read_entry(json_array_get(log, i), &group, &name, &done) || group != group_of(s, t)) return false;
     for (size_t i = 0; tally_read_entry(json_array_get(log, i), &group, &name, &done); i++)
-        tally_count(s->exercises, group, name, done, NULL);
+        tally_count(s->exercises, group, name, done, nullptr);
     return true;
 }
 
@@ -117,7 +117,7 @@ static int order_rarest_first(const void *a, const void *b) {
 
 static struct tally_row *rarest_first(const struct suite *s, const struct test *t, size_t *count) {
     *count = 0;
-    struct tally_row *rows = t->progress ? tally_rows(s->exercises, group_of(s, t), count) : NULL;
+    struct tally_row *rows = t->progress ? tally_rows(s->exercises, group_of(s, t), count) : nullptr;
     if (rows) qsort(rows, *count, sizeof *rows, order_rarest_first);
     return rows;
 }
@@ -145,7 +145,7 @@ json_t *exercises_json(const struct suite *s, const struct test *t) {
 }
 
 static const char *skipped_check(const struct tally_row *row) { /* NULL if the row is about something else */
-    return strncmp(row->name, SKIPPED, strlen(SKIPPED)) == 0 ? row->name + strlen(SKIPPED) : NULL;
+    return strncmp(row->name, SKIPPED, strlen(SKIPPED)) == 0 ? row->name + strlen(SKIPPED) : nullptr;
 }
 
 static void describe_skipped(const struct tally_row *rows, size_t count, struct buffer *out) {

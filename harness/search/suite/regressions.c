@@ -63,7 +63,7 @@ json_t *regression_json(const struct test *t) {
 static void describe_other_causes(const struct test *t, struct buffer *out) {
     json_t *rest = json_copy(t->other_causes), *group;
     while (json_object_size(rest)) { /* the lowest seed first, whichever worker came first */
-        const char *cause, *first = NULL;
+        const char *cause, *first = nullptr;
         json_object_foreach(rest, cause, group) {
             json_int_t later =
                 first ? json_integer_at(group, "seed") - json_integer_at(json_object_get(rest, first), "seed") : -1;

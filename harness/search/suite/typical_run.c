@@ -38,11 +38,11 @@ static char *store_run(const struct suite *s, const struct test *t, size_t n, st
     struct run_result result;
     o.seed += n;
     o.observers.interrupts = &interrupt_count;
-    if (!(o.rundb = rundb_open(s->batch.store, false, e))) return NULL;
+    if (!(o.rundb = rundb_open(s->batch.store, false, e))) return nullptr;
     int failed = run_once(&o, &result, e);
     rundb_close(o.rundb);
-    if (failed) return NULL;
-    char *id = result.verdict == VERDICT_VALID ? xstrdup(result.run_id) : NULL;
+    if (failed) return nullptr;
+    char *id = result.verdict == VERDICT_VALID ? xstrdup(result.run_id) : nullptr;
     if (!id) error_set(e, "seed %lu was %s this time", o.seed, verdict_name(result.verdict));
     run_result_free(&result);
     return id;
@@ -50,7 +50,7 @@ static char *store_run(const struct suite *s, const struct test *t, size_t n, st
 
 static json_t *summary_of_run(struct rundb *db, const struct run_info *info, uint64_t deadline_ns, struct error *e) {
     struct history *h = history_new();
-    json_t *summary = NULL;
+    json_t *summary = nullptr;
     if (rundb_load(db, info->run, h, e) == 0) {
         struct report_input in = {info, h, .main_ns = run_info_main_ns(info)};
         in.threshold = (struct threshold){deadline_ns, latency_threshold(&in).source};
@@ -74,11 +74,11 @@ static int write_baseline_summary(struct rundb *db, const char *run, json_t *bas
 
 json_t *store_typical_run(const struct suite *s, const struct test *t, uint32_t figures, json_t *baseline,
                           struct error *e) {
-    struct run_info info = {0};
+    struct run_info info = {};
     char *id = store_run(s, t, most_typical(t, figures), e);
-    struct rundb *db = id ? store_find_run(s->batch.store, id, false, &info, e) : NULL;
+    struct rundb *db = id ? store_find_run(s->batch.store, id, false, &info, e) : nullptr;
     bool ready = db && (!baseline || write_baseline_summary(db, id, baseline, e) == 0);
-    json_t *summary = ready ? summary_of_run(db, &info, t->late_after_ns, e) : NULL;
+    json_t *summary = ready ? summary_of_run(db, &info, t->late_after_ns, e) : nullptr;
     run_info_free(&info);
     rundb_close(db);
     free(id);

@@ -115,7 +115,7 @@ static json_t *take_text(struct buffer *text) {
 /* Returns a command that repeats the run from its folder, or null if it has no folder or ran in real time. */
 static json_t *folder_command(const struct test *t, const char *name, const char *report) {
     if (!report || world_is_real_time(t->options.world)) return json_null();
-    struct buffer command = {0};
+    struct buffer command = {};
     char *folder = xformat("%s%.*s", *report == '-' ? "./" : "", (int)(strrchr(report, '/') - report), report);
     buffer_printf(&command, "harrow");
     run_add_option(&command, name, folder);
@@ -124,7 +124,7 @@ static json_t *folder_command(const struct test *t, const char *name, const char
 }
 
 static json_t *failure_json(const struct suite *s, const struct test *t, uint64_t n, const struct seed_result *r) {
-    char *report = r->run ? store_report_path(s->batch.store, r->run) : NULL;
+    char *report = r->run ? store_report_path(s->batch.store, r->run) : nullptr;
     json_t *o = json_pack("{s:I, s:o, s:o, s:o, s:o, s:o}", "seed", (json_int_t)(t->options.seed + n), "check",
                           json_text(r->check), "why", result_text(r->why), "replay",
                           replay_command_json(&t->options, t->options.seed + n), "report", result_text(report),
@@ -177,7 +177,7 @@ static json_t *all_seeds(const struct suite *s, const struct test *t) {
         if (r->outcome == OUTCOME_NONE) continue;
         json_array_append_new(seeds, json_pack("{s:I, s:f, s:i, s:o*}", "seed", (json_int_t)(t->options.seed + n),
                                                "seconds", r->seconds, "result", (int)results[r->outcome], "failures",
-                                               r->why ? json_pack("[o]", failure_json(s, t, n, r)) : NULL));
+                                               r->why ? json_pack("[o]", failure_json(s, t, n, r)) : nullptr));
     }
     return seeds;
 }
@@ -190,7 +190,7 @@ static uint64_t count_broken_invariants(const struct test *t, enum outcome outco
 }
 
 static json_t *describe_expected(const struct test *t) {
-    struct buffer out = {0};
+    struct buffer out = {};
     json_t *checks = json_object();
     for (size_t n = 0; n < t->results_count; n++)
         if (t->results[n].outcome == OUTCOME_EXPECTED)
@@ -203,7 +203,7 @@ static json_t *describe_expected(const struct test *t) {
 }
 
 static json_t *expected_note(const struct suite *s, const struct test *t) {
-    struct buffer out = {0};
+    struct buffer out = {};
     const char *mutant = s->batch.request.options.mutant;
     if (!t->counts[OUTCOME_EXPECTED]) return json_null();
     if (mutant && *mutant) buffer_printf(&out, "note: the scenario expects to fail with the mutant %s\n", mutant);
@@ -218,7 +218,7 @@ static const char *expectation_advice(const struct test *t) {
 }
 
 static json_t *test_problem(const struct suite *s, const struct test *t) {
-    struct buffer out = {0};
+    struct buffer out = {};
     if (t->error) {
         buffer_printf(&out, "%s\n", t->error);
     } else if (t->done && s->batch.ended && regression_lacks_seeds(s, t)) {
@@ -245,7 +245,7 @@ static json_t *test_problem(const struct suite *s, const struct test *t) {
 }
 
 static void add_exercises(const struct suite *s, const struct test *t, json_t *test, json_t *more) {
-    struct buffer text = {0};
+    struct buffer text = {};
     uint64_t unexercised = t->counts[OUTCOME_NOT_EXERCISED];
     uint64_t passed = t->counts[OUTCOME_VALID] + t->counts[OUTCOME_EXPECTED];
     if (!shows_unexercised_seeds(s, t)) passed += unexercised;
@@ -258,7 +258,7 @@ static void add_exercises(const struct suite *s, const struct test *t, json_t *t
 }
 
 json_t *test_json(const struct suite *s, const struct test *t, bool with_runs) {
-    const char *run = NULL;
+    const char *run = nullptr;
     uint64_t unknown = t->counts[OUTCOME_UNDECIDED] + t->counts[OUTCOME_NOT_EXERCISED];
     json_t *o = json_pack("{s:o, s:s}", "scenario", result_text(t->file), "verdict", verdict_name(test_verdict(s, t)));
     if (t->target) json_object_set_new(o, "target", result_text(t->target));
@@ -295,7 +295,7 @@ json_t *test_json(const struct suite *s, const struct test *t, bool with_runs) {
     json_object_set_new(more, "baseline", json_integer(result_of_baseline(t)));
     if (t->changes) json_object_set(more, "changes", t->changes);
     add_exercises(s, t, o, more);
-    struct buffer regression = {0};
+    struct buffer regression = {};
     regression_describe(t, &regression);
     json_object_set_new(o, "regression", regression_json(t));
     json_object_set_new(more, "regression", take_text(&regression));
@@ -312,10 +312,10 @@ static void describe_unknown_share(const struct suite *s, struct buffer *out) {
 }
 
 static void add_notes(const struct suite *s, json_t *root) {
-    json_t *all = NULL;
+    json_t *all = nullptr;
     size_t left_out = json_array_size(s->left_out);
     for (size_t i = 0; i < s->count; i++)
-        note_counts_merge(&all, s->tests[i]->notes, s->count > 1 ? s->tests[i]->name : NULL);
+        note_counts_merge(&all, s->tests[i]->notes, s->count > 1 ? s->tests[i]->name : nullptr);
     if (left_out)
         note_counts_add(&all, NOTE_TESTS_LEFT_OUT,
                         text_printf("%zu test%s could not run here, and %s left out", left_out, plural(left_out),
@@ -351,7 +351,7 @@ static void add_notes(const struct suite *s, json_t *root) {
  *| @option shards object = absent -- the [problems that a merge found](hunts.md#shards)
  *| @option version string -- the release of harrow */
 json_t *suite_json(const struct suite *s, bool with_runs) {
-    struct buffer remarks = {0}, problem = {0};
+    struct buffer remarks = {}, problem = {};
     if (suite_unknown_runs(s)) describe_unknown_share(s, &remarks);
     if (s->baseline) baseline_describe(s, &remarks);
     if (*s->error.text || !s->batch.ended)

@@ -14,7 +14,7 @@ static uint32_t equal_replies(const struct protocol *p, const struct mutant *m, 
 }
 
 struct client_rules client_rules_of(const struct world_config *c, const struct world *w) {
-    const struct mutant *m = c->mutant && *c->mutant ? mutant_find(c->mutant) : NULL;
+    const struct mutant *m = c->mutant && *c->mutant ? mutant_find(c->mutant) : nullptr;
     const struct target *t = target_for_mutant(target_of(c->target ? c->target : ""), c->mutant);
     uint64_t pause_max_ns = c->op_timeout_ns / 4; /* so an operation gets several tries */
     if (pause_max_ns == 0 || pause_max_ns > PAUSE_MAX_NS) pause_max_ns = PAUSE_MAX_NS;
@@ -26,7 +26,7 @@ struct client_rules client_rules_of(const struct world_config *c, const struct w
                                  .never_waits = m && m->kv_rules && m->kv_rules->admit_all,
                                  .pinned = c->clients_pinned,
                                  .world = w,
-                                 .other_sides = c->clients_stay_on_side ? w->roster.other_sides : NULL,
+                                 .other_sides = c->clients_stay_on_side ? w->roster.other_sides : nullptr,
                                  .backoff_ns = BACKOFF_NS,
                                  .pause_max_ns = pause_max_ns,
                                  .equal_replies = equal_replies(t->protocol, m, c->nodes - c->spares),
@@ -82,7 +82,7 @@ void client_take_session(struct client *c, struct bytes result) {
 
 /* Encodes and sends the command, or first a request for a session if one is needed. Retries send the same bytes. */
 static struct client_action encode_and_send(struct client *c, const struct client_rules *rules, struct history *h) {
-    const char *why = NULL;
+    const char *why = nullptr;
     struct kv_command command;
     command.session = command.sequence = 0;
     if (!kv_from_op(h, &c->pending, &command, &why))
@@ -204,7 +204,7 @@ static struct client_action on_result(struct client *c, const struct client_rule
         return encode_and_send(c, rules, h);
     }
     switch ((enum kv_status)r.status) {
-    case KV_OK: return end_op(c, h, OP_OK, kv_to_value(h, &c->pending, &r), NULL);
+    case KV_OK: return end_op(c, h, OP_OK, kv_to_value(h, &c->pending, &r), nullptr);
     case KV_CAS_MISMATCH: {
         struct client_action a = end_op(c, h, OP_FAIL, kv_to_value(h, &c->pending, &r), "cas mismatch");
         a.completion.error_kind = ERROR_MISMATCH;

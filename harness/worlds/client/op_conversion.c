@@ -150,8 +150,8 @@ static const char *similar_step_name(const char *name) {
 static const char *describe_wrong_step(const struct history *h, uint32_t number, struct value step, const char *why) {
     static thread_local char text[300];
     bool named = step.kind == VALUE_LIST && step.size && h->pool[step.first].kind == VALUE_STRING;
-    const char *name = named ? history_text(h, h->pool[step.first].string) : NULL;
-    const char *near = name && kv_function_named(name) == KV_FUNCTIONS ? similar_step_name(name) : NULL;
+    const char *name = named ? history_text(h, h->pool[step.first].string) : nullptr;
+    const char *near = name && kv_function_named(name) == KV_FUNCTIONS ? similar_step_name(name) : nullptr;
     snprintf(text, sizeof text, "wrong step %u%s%.60s%s: %s%s%s%s", number, name ? ", '" : "", name ? name : "",
              name ? "'" : "", why, near ? "; did you mean '" : "", near ? near : "", near ? "'?" : "");
     return text;
@@ -208,7 +208,7 @@ static struct value value_from_kv(struct history *h, uint32_t key, const struct 
 /* Returns [[key, value, changed, created, version], ...], or with `changes` [upto, [[revision, key, value], ...]]. */
 static struct value value_from_rows(struct history *h, struct bytes rows, bool changes) {
     struct kv_row row;
-    struct value *list = NULL, last = VALUE_OF_NIL;
+    struct value *list = nullptr, last = VALUE_OF_NIL;
     uint32_t count = 0, capacity = 0;
     while (kv_row_next(&rows, &row)) {
         struct value value = value_from_kv(h, NO_STRING, &row.value), changed = VALUE_OF_INT((int64_t)row.changed);

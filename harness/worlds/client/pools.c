@@ -59,7 +59,7 @@ void route_left(struct pool_route *r, const struct world *w, uint64_t started_ns
     r->hinted = hinted;
     r->left_ns = started_ns;
     r->retry_ns = world_now_ns(w) + (RETRY_HOME_NS << r->returns);
-    r->prepared = NULL;
+    r->prepared = nullptr;
 }
 
 void route_served(struct pool_route *r, const struct world *w, uint64_t started_ns, uint8_t node, uint8_t home,
@@ -75,6 +75,6 @@ void route_served(struct pool_route *r, const struct world *w, uint64_t started_
  * connect depends only on the load, and not on the size of the pool. */
 struct pool_member *route_next_spare(struct pool_route *r, const struct pool_member *served) {
     struct pool_member *next = r->prepared ? r->prepared->next : served->pool->first;
-    if (!next || next->rank > served->rank + served->rank / USED_PER_SPARE + SPARES_MIN) return NULL;
+    if (!next || next->rank > served->rank + served->rank / USED_PER_SPARE + SPARES_MIN) return nullptr;
     return r->prepared = next;
 }

@@ -10,12 +10,12 @@ static uint64_t now_ns(const struct client_slot *c) {
 }
 
 void slot_reset(struct client_slot *c, struct client_slots *all, uint32_t number) {
-    uint8_t nearest[NODES_MAX] = {0};
+    uint8_t nearest[NODES_MAX] = {};
     struct client client = c->client;
     const struct world_config *config = all->config;
     regions_nearest(&config->regions, config->nodes, number, nearest);
     if (config->spares) { /* the founders share the clients as they would without spares */
-        uint8_t founders[NODES_MAX] = {0};
+        uint8_t founders[NODES_MAX] = {};
         regions_nearest(&config->regions, config->nodes - config->spares, number, founders);
         memmove(nearest + 1, nearest, (size_t)((uint8_t *)memchr(nearest, founders[0], config->nodes) - nearest));
         nearest[0] = founders[0];
@@ -125,14 +125,14 @@ static void preconnect(struct client_slot *c, uint8_t node, bool needs_session) 
 
 static void share_outcome(struct client_slot *c, const struct completion *done) {
     struct client_pool *pool = c->member.pool;
-    if (done->status == OP_INFO) pool->route.prepared = NULL; /* the client has given up its session */
+    if (done->status == OP_INFO) pool->route.prepared = nullptr; /* the client has given up its session */
     if (c->client.outcome != TRY_ANSWERED) return;
     route_served(c->route, c->all->world, c->started_ns, c->client.node, c->client.nearest[0], c->client.hinted);
     if (!c->all->config->preconnect || c->client.pending.anywhere) return;
 
     if (!c->client.reads_only && !pool->has_written) {
         pool->has_written = true;
-        pool->route.prepared = NULL;
+        pool->route.prepared = nullptr;
     }
     for (struct pool_member *m; (m = route_next_spare(c->route, &c->member));) {
         struct client_slot *spare = (void *)((char *)m - offsetof(struct client_slot, member));
@@ -243,7 +243,7 @@ static void return_to_node(struct client_slot *c, uint8_t node) {
 
 static bool awaits_early_session(struct client_slot *c, enum status status, struct bytes result) {
     uint8_t node = c->early.node;
-    c->early = (struct early_session){0};
+    c->early = (struct early_session){};
     if (c->client.state != CLIENT_OPENING) {
         if (status == STATUS_OK && !c->client.session) client_take_session(&c->client, result);
         return false;
@@ -337,14 +337,14 @@ uint8_t slot_submit(struct client_slot *c, const struct world_op *op) {
     c->op_deadline_ns = now + (op->timeout_ns ? op->timeout_ns : all->config->op_timeout_ns);
     c->try_deadline_ns = UINT64_MAX;
     c->started_ns = now;
-    c->route = NULL;
+    c->route = nullptr;
     forget_index_of_old_cluster(c);
     if (!op->through) take_route(c, op);
     struct client_action a = client_begin(&c->client, &all->rules, all->world->caller.history, op);
     uint8_t node = c->client.node;
     if (a.verb == CLIENT_DONE) { /* on_complete must not be called from inside submit */
         c->refusal = a;
-        c->route = NULL;
+        c->route = nullptr;
         c->op_deadline_ns = now;
         set_timer(c);
     } else {

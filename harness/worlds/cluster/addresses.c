@@ -15,7 +15,7 @@ static int check_lookup_fault(const struct fault_spec *spec, struct error *e) {
         return error_set(e, "one fault can have only one of nxdomain, hang, stale and wrong");
     if ((*spec->address != 0) + (d->address_of != 0) > d->wrong)
         return error_set(e, "address and address_of need wrong = true, and exclude each other");
-    if (*spec->address && inet_pton(AF_INET, spec->address, &(struct in_addr){0}) != 1)
+    if (*spec->address && inet_pton(AF_INET, spec->address, &(struct in_addr){}) != 1)
         return error_set(e, "\"%s\" is not an IPv4 address; write one such as 192.0.2.1", spec->address);
     return 0;
 }

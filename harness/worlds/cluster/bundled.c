@@ -128,7 +128,7 @@ static void on_control_frame(void *ctx, struct channel *channel, enum wire_type 
     if (!s.serving && n->status.serving) log_node_event(c, n->id, s.reason);
     if (!n->status_known || s.role != n->status.role || s.term != n->status.term)
         world_sample(&c->world, (struct sample){.kind = SAMPLE_ROLE, .node = n->id, .role = s.role, .term = s.term},
-                     NULL);
+                     nullptr);
     c->fast_commits += s.fast_commits - n->status.fast_commits;
     c->slow_commits += s.slow_commits - n->status.slow_commits;
     c->world.activity.messages.peers += s.messages - n->status.messages;
@@ -140,7 +140,7 @@ static void on_control_frame(void *ctx, struct channel *channel, enum wire_type 
 }
 
 static void on_control_close(void *ctx, struct channel *channel, const char *why, bool sent_all) {
-    ((struct bundled_node *)ctx)->control = NULL;
+    ((struct bundled_node *)ctx)->control = nullptr;
 }
 
 static struct cluster *cluster_of(const struct client_slot *c) {
@@ -186,7 +186,7 @@ static void on_close(void *ctx, struct channel *channel, const char *why, bool s
     struct client_slot *slot = &c->slot;
     struct cluster *cluster = cluster_of(slot);
     uint8_t node = node_of(c, channel);
-    c->channels[node] = NULL;
+    c->channels[node] = nullptr;
     if (channel_got_bad_frame(channel)) on_bad_frame(cluster, node, "sent a client", bytes_str(why));
     if (slot->all->rules.equal_replies) {
         take_reply(slot, node, (struct wire_reply){slot->token, STATUS_UNKNOWN, NODE_NONE});
@@ -196,7 +196,7 @@ static void on_close(void *ctx, struct channel *channel, const char *why, bool s
     if (sent_all) /* the node may have executed the request */
         slot_on_connection_lost(slot, &cluster->host->client_prng);
     else
-        slot_on_reply(slot, &cluster->host->client_prng, STATUS_BUSY, NODE_NONE, bytes_of(NULL, 0));
+        slot_on_reply(slot, &cluster->host->client_prng, STATUS_BUSY, NODE_NONE, bytes_of(nullptr, 0));
 }
 
 static const struct channel_events channel_events = {.on_frame = on_frame, .on_close = on_close};
@@ -216,9 +216,9 @@ static struct channel *get_or_open_channel(struct bundled_client *c, uint8_t nod
     struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(WIRE_CLIENT_PORT)};
     to.sin_addr.s_addr = inet_addr(h->layout.nodes[node].address);
     h->ops->enter(h, regions_client_endpoint(&cluster->config.regions, cluster->config.nodes, c->slot.number));
-    c->channels[node] = channel_connect(h->hub, &to, SEND_BUFFER_BYTES_MAX, &channel_events, c, NULL);
+    c->channels[node] = channel_connect(h->hub, &to, SEND_BUFFER_BYTES_MAX, &channel_events, c, nullptr);
     h->ops->enter(h, (uint8_t)cluster->config.nodes);
-    if (!c->channels[node]) return NULL;
+    if (!c->channels[node]) return nullptr;
     c->first_token[node] = c->slot.token;
     uint8_t hello[10] = {[8] = WIRE_CLIENT, [9] = node};
     struct bytes part = bytes_of(hello, sizeof hello);
@@ -310,7 +310,7 @@ static void add_settings(const struct cluster *c, struct arguments *a) {
 
 static void add_identity(const struct cluster *c, uint8_t node, struct arguments *a) {
     const struct third_party_node *places = c->host->layout.nodes;
-    struct buffer peers = {0};
+    struct buffer peers = {};
     if (c->node[node].id.incarnation) {
         add_argument(a, "--listen", xformat("%s:%d", places[node].address, WIRE_PEER_PORT));
         add_argument(a, "--incarnation", xformat("%u", c->node[node].id.incarnation));
@@ -358,7 +358,7 @@ static int lend_identity(const struct cluster *c, uint8_t original, uint8_t twin
     char *from = xformat("%s%s/" NODE_IDENTITY_NAME, disk_of(c->host, original), data_folder(c));
     char *to = xformat("%s%s/" NODE_IDENTITY_NAME, disk_of(c->host, twin), data_folder(c));
     char *log = xformat("%s%s/" WAL_FIRST_FILE_NAME, disk_of(c->host, twin), data_folder(c));
-    struct buffer identity = {0};
+    struct buffer identity = {};
     int failed = 0;
     if (access(to, F_OK) && !file_read(from, NODE_IDENTITY_BYTES_MAX, &identity) &&
         (folder_make_parents(to) || file_write(log, bytes_str("")) ||
@@ -411,7 +411,7 @@ static struct node_report report_node(const struct cluster *c, uint8_t node) {
 }
 
 static uint8_t current_leader(const struct cluster *c) {
-    const struct bundled_node *all = nodes_of(c)->node, *found = NULL;
+    const struct bundled_node *all = nodes_of(c)->node, *found = nullptr;
     for (const struct bundled_node *n = all; n < all + c->config.nodes; n++)
         if (n->status.role == ROLE_LEADER && !(c->world.roster.non_members >> n->id & 1) &&
             (!found || n->status.term > found->status.term))
@@ -444,7 +444,7 @@ static void on_change_timer(struct cluster *c) {
 }
 
 static void on_timer(struct cluster *c, uint32_t client, bool send) {
-    struct client_slot *slot = client == CHANGES_TIMER ? NULL : &nodes_of(c)->clients[client].slot;
+    struct client_slot *slot = client == CHANGES_TIMER ? nullptr : &nodes_of(c)->clients[client].slot;
     if (!slot)
         on_change_timer(c);
     else if (!send)

@@ -42,7 +42,7 @@ static uint32_t serving_count(const struct cluster *cluster) {
 /* Lists the nodes that serve, nearest first. It spreads the clients evenly, as if there were no other nodes. */
 static void list_nearest(const struct cluster *cluster, uint32_t slot, uint8_t out[NODES_MAX]) {
     struct regions regions = cluster->config.regions;
-    uint8_t serving[NODES_MAX] = {0};
+    uint8_t serving[NODES_MAX] = {};
     uint32_t count = 0;
     for (uint8_t node = 0; node < cluster->config.nodes; node++) {
         if ((cluster->world.not_serving | cluster->left_out) >> node & 1) continue;
@@ -103,7 +103,7 @@ static bool has_secret(const struct third_party_value *v, struct buffer *scratch
 
 /* A read must return what was written, so results cannot be masked once a request has had a secret. */
 static void note_sent_secret(struct world *w, const struct third_party_call *call) {
-    struct buffer scratch = {0};
+    struct buffer scratch = {};
     struct third_party_value key = {THIRD_PARTY_STRING, .string = bytes_of(call->key, call->key_size)};
     if (has_secret(&key, &scratch) || has_secret(&call->argument, &scratch)) world_note(w, NOTE_SENT_SECRET);
     buffer_free(&scratch);
@@ -198,7 +198,7 @@ bool cluster_clients_look(struct cluster *cluster) {
 
 static void trace_completion(const struct world *w, const struct completion *done) {
     const struct history *h = w->caller.history;
-    struct buffer line = {0};
+    struct buffer line = {};
     buffer_printf(&line, "%12.6f  operation %u ends: %s ", (double)world_now_ns(w) / 1e9, done->op,
                   history_status_names[done->status]);
     history_value_print(h, done->result, &line);
@@ -263,7 +263,7 @@ static void share_answer(struct cluster_client *c) {
     if (c->op.f == OP_READ) {
         for (uint32_t i = 0; !cluster->has_served_read && i < cluster->config.clients - cluster->config.extra_clients;
              i++)
-            cluster->clients[i].member.pool->route.prepared = NULL;
+            cluster->clients[i].member.pool->route.prepared = nullptr;
         cluster->served_read = c->op;
         cluster->has_served_read = true;
     }
@@ -276,7 +276,7 @@ static void share_answer(struct cluster_client *c) {
 static void share_failure(struct cluster_client *c, enum op_status status) {
     if (status == OP_INFO) {
         c->connected = 0;
-        c->member.pool->route.prepared = NULL;
+        c->member.pool->route.prepared = nullptr;
     }
     if (!is_pinned(c)) move_to_next_node(c);
 }
@@ -375,8 +375,8 @@ static void on_refused(struct cluster_client *c) {
 static struct value result_for_history(const struct cluster_client *c, const struct third_party_value *result) {
     if (!operation_answers(c->op.f)) return c->op.argument;
     struct history *h = c->cluster->world.caller.history;
-    struct buffer scratch = {0};
-    struct value value = from_third_party(h, result, masks_results(&c->cluster->world) ? &scratch : NULL);
+    struct buffer scratch = {};
+    struct value value = from_third_party(h, result, masks_results(&c->cluster->world) ? &scratch : nullptr);
     buffer_free(&scratch);
     return value.kind == VALUE_LIST ? history_list_share(h, c->op.key, value) : value;
 }
@@ -407,7 +407,7 @@ void cluster_clients_on_done(void *ctx, uint32_t slot, uint64_t token, enum thir
     const struct history *h = c->cluster->world.caller.history;
     if (read_has_found_data(c, status, result) && kind == ERROR_TARGET_FILE) {
         status = THIRD_PARTY_OK;
-        reason = NULL;
+        reason = nullptr;
         kind = ERROR_OTHER;
     }
     if (kind == ERROR_UNDECODABLE && !operation_answers(c->op.f))

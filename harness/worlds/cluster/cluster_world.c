@@ -36,7 +36,7 @@ static void wake_at(struct world *w, uint64_t time_ns, uint64_t tag) {
 }
 
 static void ask_all_disks(struct cluster *c, struct disk_request request) {
-    for (uint8_t node = 0; node < c->config.nodes; node++) host_disk(c->host, node, request, NULL);
+    for (uint8_t node = 0; node < c->config.nodes; node++) host_disk(c->host, node, request, nullptr);
 }
 
 static void write_back(struct cluster *c) {
@@ -197,7 +197,7 @@ static struct node_status node_status(const struct world *w, uint8_t node) {
     status.seen.has_answered &= !c->node[node].completed;
     status.paused = faults_on_node(&c->faults, node).paused;
     const struct service *part = service_of_node(&c->parts, node);
-    status.kind = part ? part->name : NULL;
+    status.kind = part ? part->name : nullptr;
     status.opaque = !c->target->transparent;
     return status;
 }
@@ -238,7 +238,7 @@ void cluster_violate(struct cluster *c, const char *invariant, const char *forma
 
 static const char *first_violation(const struct world *w, const char **invariant) {
     if (invariant && cluster_of(w)->invariant) *invariant = cluster_of(w)->invariant;
-    return cluster_of(w)->violation[0] ? cluster_of(w)->violation : NULL;
+    return cluster_of(w)->violation[0] ? cluster_of(w)->violation : nullptr;
 }
 
 static void add_final_samples(struct world *w) {
@@ -247,7 +247,7 @@ static void add_final_samples(struct world *w) {
         if (!c->node[node].has_served && !c->driver->report(c, node).has_served && !c->node[node].id.incarnation)
             w->activity.never_ready |= 1u << node;
     ask_all_disks(c, (struct disk_request){DISK_INSPECT});
-    c->host->files->flush(c->host, NULL);
+    c->host->files->flush(c->host, nullptr);
     inside_finish(c);
     metrics_finish(c);
     log_times_close(c);
@@ -379,8 +379,8 @@ struct world *cluster_new_with(const struct world_config *config, struct world_c
     c->world.partial_order = target->partial_order;
     c->world.several_leaders = target->several_leaders;
     c->config = *config;
-    c->world.caller.observers.note = NULL; /* these two count time from the end of the start */
-    c->world.caller.observers.on_late_packet.call = NULL;
+    c->world.caller.observers.note = nullptr; /* these two count time from the end of the start */
+    c->world.caller.observers.on_late_packet.call = nullptr;
     c->seed = config->seed;
     c->target = target;
     c->driver = driver;
@@ -400,7 +400,7 @@ struct world *cluster_new_with(const struct world_config *config, struct world_c
     }
     if (c->world.caveats.machine_fault) error_set(e, "cannot start the cluster: %s", c->world.caveats.machine_fault);
     free_world(&c->world);
-    return NULL;
+    return nullptr;
 }
 
 struct world *cluster_new(const struct world_config *config, struct world_caller caller, host_maker *make_host,
@@ -409,5 +409,5 @@ struct world *cluster_new(const struct world_config *config, struct world_caller
                                                    [DRIVER_TARGET_FILE] = &target_file_driver,
                                                    [DRIVER_NODE_PROGRAM] = &node_program_driver};
     const struct target *t = target_get(config->target, e);
-    return t ? cluster_new_with(config, caller, make_host, t, drivers[t->driver], e) : NULL;
+    return t ? cluster_new_with(config, caller, make_host, t, drivers[t->driver], e) : nullptr;
 }

@@ -29,7 +29,7 @@ void crashes_close(struct cluster *c) {
 
 static const char *keep(const struct cluster *c, const char *text) {
     struct history *h = c->world.caller.history;
-    return *text ? history_text(h, history_intern(h, text)) : NULL;
+    return *text ? history_text(h, history_intern(h, text)) : nullptr;
 }
 
 struct failure_place crashes_keep_name(const struct cluster *c, struct crash_name name) {
@@ -64,7 +64,7 @@ void crashes_name_failures(struct cluster *c, uint64_t before_ns) {
  * But a crash may bring further failures with it, so of those that came together, it is the first. */
 static const struct node_failure *find_reason(const struct cluster *c, uint8_t node, uint8_t program, uint64_t from) {
     const struct world_activity *a = &c->world.activity;
-    const struct node_failure *reason = NULL;
+    const struct node_failure *reason = nullptr;
     for (const struct node_failure *f = a->failures; f && f < a->failures + a->failures_count; f++) {
         if (!is_log_line(f) || f->node != node || f->program != program || f->log_offset < from) continue;
         if (f->time_ns + SHUTDOWN_NS < world_now_ns(&c->world) || f->place.is_expected) continue;
@@ -82,7 +82,7 @@ static const char *signal_name(int signal) {
     case SIGFPE: return "SIGFPE";
     case SIGTRAP: return "SIGTRAP";
     case SIGSYS: return "SIGSYS";
-    default: return NULL;
+    default: return nullptr;
     }
 }
 
@@ -129,7 +129,7 @@ void crashes_name_exit(struct cluster *c, uint8_t program, const struct process_
     const struct node_failure *reason = find_reason(c, node_of_pod(c, x->node), program, from);
     char *log = xmalloc(LAST_WORDS_BYTES), report[REPORT_BYTES];
     struct exit_evidence evidence = {.log = bytes_of(log, read_log_tail(path, from, log, LAST_WORDS_BYTES)),
-                                     .failure = reason ? read_report(c, reason, report) : (struct bytes){0},
+                                     .failure = reason ? read_report(c, reason, report) : (struct bytes){},
                                      .last_line = x->last_line};
     /* What the other processes of the program printed last says nothing about a child. */
     if (crash && crash->of_child) evidence.last_line = strsignal(crash->signal);

@@ -7,7 +7,7 @@
 /* A node that cannot start makes a run invalid, which a mistyped path must not. */
 static int check_programs(struct cluster *c, uint8_t node, struct error *e) {
     const char *bin = node_target(c, node)->bin;
-    if (*bin) return c->host->files->need(c->host, node, (struct host_program){(const char *const[]){bin, NULL}}, e);
+    if (*bin) return c->host->files->need(c->host, node, (struct host_program){(const char *const[]){bin, nullptr}}, e);
     return c->driver->check_programs ? c->driver->check_programs(c, node, e) : 0;
 }
 
@@ -71,7 +71,7 @@ static int lose_power(struct cluster *c, const struct fault_spec *spec, uint32_t
                       struct error *e) {
     EACH_PLACE(node, spec->nodes) {
         struct disk_request off = {DISK_POWER_OFF, .node_runs = running >> node & 1};
-        if (host_disk(c->host, (uint8_t)node, off, NULL)) *reached &= ~(1u << node);
+        if (host_disk(c->host, (uint8_t)node, off, nullptr)) *reached &= ~(1u << node);
         if (node_set_power(c, (uint8_t)node, false, e)) return -1;
     }
     nodes_kill(c, running, ALL_PROGRAMS);
@@ -108,7 +108,7 @@ static int begin_kill_fault(void *cluster, const struct fault_spec *given, uint3
     *reached |= running;
     EACH_PLACE(node, spec->kill.wipe ? spec->nodes : 0) c->node[node].must_erase = true;
     EACH_PLACE(node, spec->nodes) pod_on_kill_fault(c, (uint8_t)node, spec);
-    EACH_PLACE(node, running) host_disk(c->host, (uint8_t)node, (struct disk_request){DISK_INSPECT}, NULL);
+    EACH_PLACE(node, running) host_disk(c->host, (uint8_t)node, (struct disk_request){DISK_INSPECT}, nullptr);
     if (spec->kind == FAULT_POWER) return lose_power(c, spec, running, reached, e);
     if (!spec->kill.grace_ns && !spec->program[0]) nodes_kill(c, running, ALL_PROGRAMS);
     EACH_PLACE(node, running) {

@@ -150,7 +150,7 @@ static bool is_known_line(const struct cluster *c, const struct node_failure *f)
 static bool is_known(struct cluster *c, const struct node_failure *f) {
     if (f->kind == FAILURE_LINE || f->kind == FAILURE_PANIC) return is_known_line(c, f);
     uint64_t key = (uint64_t)f->text << 32 | (uint64_t)f->kind << 16 | (uint64_t)f->subject << 8 | f->node;
-    uint64_t *kept = map64_put(&c->inside->assertions, key, NULL);
+    uint64_t *kept = map64_put(&c->inside->assertions, key, nullptr);
     bool time_matters = f->kind == FAILURE_ASSERTION && !c->inside->rereads;
     if (*kept && (!time_matters || *kept == f->time_ns + 1)) return true;
     *kept = f->time_ns + 1;
@@ -181,14 +181,14 @@ static void add_failure(struct cluster *c, struct node_failure f, const char *te
  * assertion is complete even if the line breaks off in them. */
 static json_t *parse_without_details(struct bytes line) {
     struct bytes details = json_field_text(json_field_text(line, KEY), "details");
-    if (!details.size) return NULL;
+    if (!details.size) return nullptr;
     int before = (int)(details.data - line.data), after = (int)(line.size - details.size) - before;
     char *text = xformat("%.*snull%.*s}}", before, line.data, after, details.data + details.size);
-    json_t *json = json_loads(text, DECODE_FLAGS | JSON_DISABLE_EOF_CHECK, NULL);
+    json_t *json = json_loads(text, DECODE_FLAGS | JSON_DISABLE_EOF_CHECK, nullptr);
     free(text);
     if (json_object_get(json_object_get(json, KEY), "condition")) return json;
     json_decref(json);
-    return NULL;
+    return nullptr;
 }
 
 static struct node_failure failure_in(const struct followed_file *file, enum failure_kind kind) {
@@ -216,7 +216,7 @@ static struct error quoted_field(const json_t *object, const char *key) {
 
 static void add_broken(struct cluster *c, const struct followed_file *file, const json_t *a, const char *how) {
     const json_t *place = json_object_get(a, "location"), *details = json_object_get(a, "details");
-    struct buffer text = {0};
+    struct buffer text = {};
     struct bytes message = bytes_of(json_text_at(a, "message"), json_string_length(json_object_get(a, "message")));
     struct error quoted = message_text(message);
     buffer_printf(&text, "\"%.*s\" %s", utf8_prefix(quoted.text, FIELD_BYTES_MAX), quoted.text, how);
@@ -227,7 +227,7 @@ static void add_broken(struct cluster *c, const struct followed_file *file, cons
         buffer_printf(&text, " in %.*s", FIELD_BYTES_MAX, quoted_field(place, "function").text);
     struct node_failure f = failure_in(file, FAILURE_ASSERTION);
     f.summary_size = text.size;
-    char *values = json_object_size(details) ? shorten_json_numbers(json_dumps(details, JSON_COMPACT)) : NULL;
+    char *values = json_object_size(details) ? shorten_json_numbers(json_dumps(details, JSON_COMPACT)) : nullptr;
     f.subject = (uint8_t)subject_of_message(message);
     if (values && f.subject == SUBJECT_OTHER) f.subject = (uint8_t)subject_of_message(bytes_str(values));
     if (values) secrets_hide(values, strlen(values));
@@ -263,7 +263,7 @@ static bool on_assertion(struct cluster *c, const struct followed_file *file, co
 
 static bool is_setup_signal(struct bytes line) {
     if (!memmem(line.data, line.size, SETUP_KEY, strlen(SETUP_KEY))) return false;
-    json_t *json = json_loadb((const char *)line.data, line.size, DECODE_FLAGS, NULL);
+    json_t *json = json_loadb((const char *)line.data, line.size, DECODE_FLAGS, nullptr);
     bool is_complete = strcmp(json_text_at(json_object_get(json, SETUP_KEY), "status"), "complete") == 0;
     json_decref(json);
     return is_complete;
@@ -289,14 +289,14 @@ static void on_setup_signal(struct cluster *c) {
  * A line without its newline counts, too, unless its JSON breaks off: the program was stopped while it wrote. */
 static void on_assertion_line(struct cluster *c, const struct followed_file *file, struct bytes line,
                               bool has_newline) {
-    json_error_t why = {0};
+    json_error_t why = {};
     if (line.data[line.size - 1] == *HOST_NO_NEWLINE) {
         line.size--;
         has_newline = false;
     }
     if (is_setup_signal(line)) on_setup_signal(c);
     if (!memmem(line.data, line.size, "\"" KEY "\"", strlen(KEY) + 2)) return;
-    json_t *json = json_loadb((const char *)line.data, line.size, JSON_ALLOW_NUL, NULL);
+    json_t *json = json_loadb((const char *)line.data, line.size, JSON_ALLOW_NUL, nullptr);
     if (!json) json = json_loadb((const char *)line.data, line.size, DECODE_FLAGS, &why); /* for a huge integer */
     if (!json) json = parse_without_details(line);
     if (!json && !has_newline && (size_t)why.position >= line.size) {
@@ -320,14 +320,14 @@ void inside_on_moment(struct cluster *c, uint8_t node, const char *moment) {
 
 /* Returns the rest of a moment that begins with this event, or NULL. */
 static const char *subject_of(const char *moment, const char *event) {
-    return strncmp(moment, event, strlen(event)) == 0 && moment[strlen(event)] ? moment + strlen(event) : NULL;
+    return strncmp(moment, event, strlen(event)) == 0 && moment[strlen(event)] ? moment + strlen(event) : nullptr;
 }
 
 void inside_on_event(struct cluster *c, uint8_t node, const char *event, struct bytes text) {
     const struct inside *in = c->inside;
     for (size_t i = 0; i < in->waiters.count;) {
         const struct moment_waiter *w = &in->waiters.list[i];
-        const char *subject = w->nodes >> node & 1 ? subject_of(w->moment, event) : NULL;
+        const char *subject = w->nodes >> node & 1 ? subject_of(w->moment, event) : nullptr;
         bool whole = strcmp(event, EVENT_LOGS) != 0;
         if (subject && (!whole || strlen(subject) == text.size) &&
             memmem(text.data, text.size, subject, strlen(subject)))
@@ -375,7 +375,7 @@ static uint64_t match_line(struct cluster *c, const struct followed_file *log, s
 /* Returns NULL if there are no secrets, or if another program has taken the place of the one that wrote the log. */
 static struct log_mask *mask_of(const struct cluster *c, const struct followed_file *f) {
     const struct host_log *log = &c->host->node[f->node].log[f->program];
-    return f->is_log && log->mask && strcmp(log->path, f->path) == 0 ? log->mask : NULL;
+    return f->is_log && log->mask && strcmp(log->path, f->path) == 0 ? log->mask : nullptr;
 }
 
 /* Decides by the line as the program printed it, and quotes the masked one. A pattern may also expect the asterisks. */
@@ -491,8 +491,8 @@ static int is_assertion_file(const struct dirent *entry) {
 }
 
 char **assertion_files_in(const char *folder) {
-    struct dirent **entries = NULL;
-    int count = scandir(folder, &entries, is_assertion_file, NULL);
+    struct dirent **entries = nullptr;
+    int count = scandir(folder, &entries, is_assertion_file, nullptr);
     char **paths = xcalloc((size_t)count + 2, sizeof *paths);
     for (int i = 0; i < count; free(entries[i++])) paths[i] = xformat("%s/%s", folder, entries[i]->d_name);
     free(entries);
@@ -503,7 +503,7 @@ char **assertion_files_in(const char *folder) {
 static struct followed_file *find_file(const struct followed_files *files, const char *path) {
     for (size_t i = 0; i < files->count; i++)
         if (strcmp(files->list[i].path, path) == 0) return &files->list[i];
-    return NULL;
+    return nullptr;
 }
 
 static void add_file(struct followed_files *files, struct followed_file like, const char *path) {
@@ -637,14 +637,14 @@ const char **inside_follow(struct cluster *c, uint8_t node, uint8_t program, con
     if (folder) empty_assertions(c, node, program, folder);
     free(in->variables[0]);
     free(in->variables[1]);
-    in->variables[0] = folder ? xformat("ANTITHESIS_OUTPUT_DIR=%s%s", own, suffix) : NULL;
+    in->variables[0] = folder ? xformat("ANTITHESIS_OUTPUT_DIR=%s%s", own, suffix) : nullptr;
     in->variables[1] =
-        folder ? xformat("ANTITHESIS_SDK_LOCAL_OUTPUT=%s%s/%s", own, suffix, host_assertion_files[1]) : NULL;
+        folder ? xformat("ANTITHESIS_SDK_LOCAL_OUTPUT=%s%s/%s", own, suffix, host_assertion_files[1]) : nullptr;
     free(in->folders[node][program]);
     in->folders[node][program] = folder;
     in->removes_folders = h->real_time && secrets_exist();
     free(suffix);
-    return environment_join((const char *const[]){in->variables[0], in->variables[1], NULL}, env);
+    return environment_join((const char *const[]){in->variables[0], in->variables[1], nullptr}, env);
 }
 
 static void set_timer(struct cluster *c) {

@@ -108,5 +108,5 @@ void log_times_close(struct cluster *c) {
     }
     if (t->out) fclose(t->out);
     free(t);
-    c->log_times = NULL;
+    c->log_times = nullptr;
 }

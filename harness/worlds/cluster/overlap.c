@@ -90,7 +90,7 @@ static void hand_over(struct cluster *c, uint8_t node, uint8_t old) {
     inside_read(c);
     c->node[old] = c->node[node];
     for (size_t i = 0; i < PROGRAMS_MAX; i++) { /* the old pod has taken these */
-        c->node[node].program[i].crash = NULL;
+        c->node[node].program[i].crash = nullptr;
         c->node[node].pod.container[i].run.stop = STOP_NONE;
     }
     c->world.activity.vacant &= ~(1u << old);
@@ -121,7 +121,7 @@ uint32_t overlap_on_kill_fault(struct cluster *c, const struct fault_spec *spec)
     /* An old pod cannot outlast the disk that it shares with the new one. */
     EACH_PLACE(old, spec->kind == FAULT_POWER || spec->kill.wipe ? overlap_old_pods(c, nodes) : 0) {
         nodes_kill(c, 1u << old, ALL_PROGRAMS);
-        host_disk(c->host, (uint8_t)old, (struct disk_request){DISK_REBOOT}, NULL);
+        host_disk(c->host, (uint8_t)old, (struct disk_request){DISK_REBOOT}, nullptr);
     }
     if (!spec->kill.deletes || !spec->kill.grace_ns || spec->kill.forever) return nodes;
 

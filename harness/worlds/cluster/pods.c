@@ -84,13 +84,13 @@ uint8_t pod_awaited_by(const struct cluster *c, uint8_t node) {
 /* Returns why nothing will ever start this container again, or NULL. */
 static const char *why_lost(const struct cluster *c, uint8_t node, uint8_t program) {
     const struct pod *pod = &c->node[node].pod;
-    if (pod_options_of(c, node)->owner != OWNER_NONE) return NULL;
+    if (pod_options_of(c, node)->owner != OWNER_NONE) return nullptr;
     if (pod->state == POD_GONE && pod->number) return "it was deleted, and nothing replaces a pod without a controller";
     bool never_restarts = third_party_service_of(c->target->file, node)->restart == RESTART_NO &&
                           !pod_container(pod_options_of(c, node), program)->is_init;
     return never_restarts && pod->container[program].is_held
                ? "it was stopped, and has neither a restart policy nor a controller"
-               : NULL;
+               : nullptr;
 }
 
 /* Returns an init container that keeps running, comes before this program, and has not started yet; or 0. */
@@ -175,8 +175,8 @@ void pod_on_stopped(struct cluster *c, uint8_t node, uint8_t program) {
     struct container *k = &pod->container[program];
     if (!pod->number) return;
     probes_end(c, node, program, false);
-    if (!k->run.is_unhealthy && !c->is_recovering) k->last_stop = NULL;
-    k->run = (struct container_run){0};
+    if (!k->run.is_unhealthy && !c->is_recovering) k->last_stop = nullptr;
+    k->run = (struct container_run){};
     if (k->is_held && !pod->silent_until_ns) restarts_back_off(c, node, program);
     pod_continue_stop(c, node);
     pod_update(c, node);
@@ -262,7 +262,7 @@ struct pod_endpoint pod_endpoint_of(const struct cluster *c, uint8_t node) {
     const struct node *n = &c->node[node];
     const struct pod *pod = &n->pod;
     if (host_now_ns(c) < pod->listed_until_ns) return (struct pod_endpoint){true, true};
-    if (pod->state == POD_GONE || pod->is_forced || n->completed) return (struct pod_endpoint){0};
+    if (pod->state == POD_GONE || pod->is_forced || n->completed) return (struct pod_endpoint){};
     if (pod->silent_until_ns)
         return (struct pod_endpoint){true, pod->served_before_silence && host_now_ns(c) < pod->silent_until_ns};
 
@@ -277,12 +277,12 @@ static char *describe_container(const struct cluster *c, uint8_t node, uint8_t p
     const struct node *n = &c->node[node];
     const struct container *k = &n->pod.container[program];
     bool runs = n->runs >> program & 1, is_init = !program && *n->pod.init_name;
-    const char *lost = runs ? NULL : why_lost(c, node, program);
+    const char *lost = runs ? nullptr : why_lost(c, node, program);
     if (lost) return xstrdup(lost);
-    if (k->run.is_ready || k->is_done) return NULL;
+    if (k->run.is_ready || k->is_done) return nullptr;
     if (runs && is_init) return xformat("its init container %s has not completed", n->pod.init_name);
     if (k->last_stop && !is_init) return xformat("it was stopped because %s", k->last_stop);
-    if (!runs || k->run.stop) return NULL;
+    if (!runs || k->run.stop) return nullptr;
 
     enum pod_action kind = k->run.has_started ? POD_READINESS : POD_STARTUP;
     const char *failure = k->run.probe[kind].failure;
@@ -294,7 +294,7 @@ static char *describe_container(const struct cluster *c, uint8_t node, uint8_t p
 static char *describe_trouble(const struct cluster *c, uint8_t node) {
     uint8_t awaited = pod_awaited_by(c, node);
     if (awaited != NODE_NONE) return xformat("it waits until %s is ready", node_name(awaited).text);
-    char *trouble = NULL;
+    char *trouble = nullptr;
     EACH_PLACE(i, c->node[node].programs)
         if (!trouble) trouble = describe_container(c, node, (uint8_t)i);
     return trouble;
@@ -317,7 +317,7 @@ void pod_amend_report(const struct cluster *c, uint8_t node, struct node_report 
     r->has_served &= n->pod.was_ready;
     EACH_PLACE(i, n->completed ? 0 : n->programs) r->status.on_probation |= is_on_probation(c, node, i);
 
-    char *trouble = is_ready(c, node) || n->completed ? NULL : describe_trouble(c, node);
+    char *trouble = is_ready(c, node) || n->completed ? nullptr : describe_trouble(c, node);
     struct history *h = c->world.caller.history;
     if (trouble) r->status.trouble = history_text(h, history_intern(h, trouble));
     free(trouble);

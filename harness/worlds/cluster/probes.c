@@ -54,7 +54,7 @@ static void on_started(struct probed p) {
     struct container_run *run = &p.container->run;
     run->has_started = true;
     run->is_ready = run->was_ready = !p.probes[POD_READINESS].given;
-    if (!p.probes[POD_LIVENESS].given) p.container->last_stop = NULL;
+    if (!p.probes[POD_LIVENESS].given) p.container->last_stop = nullptr;
     plan_first(p, POD_READINESS);
     plan_first(p, POD_LIVENESS);
     if (p.program) cluster_set_timer(p.c, host_now_ns(p.c), TIMER_START, p.node); /* the next one may wait for it */
@@ -74,7 +74,7 @@ void probes_end(struct cluster *c, uint8_t node, uint8_t program, bool keeps_rea
     for (enum pod_action kind = 0; kind < POD_ACTIONS; kind++) {
         if (kind == POD_READINESS && keeps_readiness) continue;
         c->driver->cancel_pod_action(c, node, program, kind);
-        if (kind != POD_PRE_STOP) run->probe[kind] = (struct probe_state){0};
+        if (kind != POD_PRE_STOP) run->probe[kind] = (struct probe_state){};
     }
 }
 
@@ -96,7 +96,7 @@ static void on_success(struct probed p, enum pod_action kind) {
         run->probe[kind].due_ns = 0;
         on_started(p);
     } else if (kind == POD_LIVENESS) {
-        p.container->last_stop = NULL;
+        p.container->last_stop = nullptr;
     } else if (!run->is_ready) {
         if (run->was_ready)
             world_log(&p.c->world, p.node, "%sis ready again", program_prefix(&p.c->node[p.node], p.program).text);
@@ -142,7 +142,7 @@ void probes_on_result(struct cluster *c, uint8_t node, uint8_t program, enum pod
     s->is_running = false;
     s->successes = failure ? 0 : s->successes + 1;
     s->failures = failure ? s->failures + 1 : 0;
-    s->failure = failure ? keep(c, failure) : NULL;
+    s->failure = failure ? keep(c, failure) : nullptr;
     if (!failure) s->slow_windows = slow_windows(c);
     plan(p, kind, s->due_ns + probe->interval_ns);
 

@@ -112,7 +112,7 @@ static bool may_await_others(struct cluster *c, uint8_t node) {
 /* Counts the exits in a row that have the same cause. */
 static void count_alike(struct program_state *p, const char *cause) {
     bool is_alike = cause && p->failed_start && strcmp(p->failed_start, cause) == 0;
-    p->alike_exits = is_alike ? p->alike_exits + 1 : cause != NULL;
+    p->alike_exits = is_alike ? p->alike_exits + 1 : cause != nullptr;
     p->failed_start = cause;
 }
 
@@ -120,7 +120,7 @@ static void count_alike(struct program_state *p, const char *cause) {
 static void restart_by_policy(struct cluster *c, uint8_t program, const struct node_exit *x) {
     struct program_state *p = &c->node[x->node].program[program];
     if (!c->start_ns) p->early_exits++;
-    count_alike(p, c->start_ns || may_await_others(c, x->node) ? NULL : x->place.cause);
+    count_alike(p, c->start_ns || may_await_others(c, x->node) ? nullptr : x->place.cause);
     if (p->alike_exits >= CRASH_LOOP_EXITS) {
         c->node[x->node].failed_to_start = true;
     } else if (pod_options_of(c, x->node)) {
@@ -170,7 +170,7 @@ void restart_after_exit(struct cluster *c, uint8_t program, const struct node_ex
 
     bool counts = r->recovered_by_ns && x->phase.starting && !x->phase.joining && !x->phase.leaving &&
                   !node_service(c, x->node)->may_exit && !x->place.is_expected;
-    count_alike(p, counts ? x->place.cause : NULL);
+    count_alike(p, counts ? x->place.cause : nullptr);
     if (p->alike_exits < ALIKE_EXITS) {
         restart_later(c, x->node, program);
         return;

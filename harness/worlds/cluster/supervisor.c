@@ -203,14 +203,14 @@ static int start_program(struct cluster *c, uint8_t node, uint8_t program, struc
     for (uint8_t i = 0; n->runs >> i; i++) n->program[i].has_served |= c->driver->report(c, node).has_served;
     p->has_served = false;
     p->started_ns = host_now_ns(c);
-    p->child_crash = (struct node_exit){0};
+    p->child_crash = (struct node_exit){};
     errno = 0;
     if (c->driver->start(c, node, program, e)) {
         machine_on_failed_start(&c->machine, node, errno, e->text);
         return -1;
     }
     if (!(n->programs >> program & 1)) return 0; /* the node has named programs instead */
-    if ((c->start_ns || n->has_been_down) && !n->runs) record_node_state(c, node, SAMPLE_NODE_UP, NULL);
+    if ((c->start_ns || n->has_been_down) && !n->runs) record_node_state(c, node, SAMPLE_NODE_UP, nullptr);
     if (n->target && !n->runs)
         world_log(&c->world, node, "starts with %s", n->target->spec + strlen(c->target->spec) + 1);
     n->runs |= 1u << program;
@@ -357,7 +357,7 @@ void node_on_crash(void *cluster, uint8_t node, uint8_t program, const struct pr
 static void complete_job(struct cluster *c, uint8_t node, uint8_t program) {
     struct node *n = &c->node[node];
     if (n->pod.number && !pod_on_container_done(c, node, program)) {
-        mark_stopped(c, node, program, NULL);
+        mark_stopped(c, node, program, nullptr);
         return;
     }
 
@@ -390,19 +390,19 @@ void node_on_exit(void *cluster, uint8_t node, uint8_t program, int status) {
         status = W_EXITCODE(128 + p->stop_signal, 0);
     struct node_exit x = observe_exit(c, node, program, status, p->crash);
     free(p->crash);
-    p->crash = NULL;
+    p->crash = nullptr;
     bool crash = c->target->transparent && is_crash(status);
     bool ordered = x.phase.stopping && !crash && x.subject != SUBJECT_MEMORY;
     if (status == 0 && (n->restoring || (n->preparing && !ordered))) {
         if (n->restoring) log_node_event(c, node, "has restored the backup");
         n->restoring = n->preparing = false;
-        mark_stopped(c, node, program, NULL);
+        mark_stopped(c, node, program, nullptr);
         node_restart(c, node);
         return;
     }
     if (status == 0 && program == 0 && *n->pod.init_name && !ordered) {
         pod_on_init_done(c, node);
-        mark_stopped(c, node, program, NULL);
+        mark_stopped(c, node, program, nullptr);
         return;
     }
     const struct third_party_service *service = third_party_service_of(c->target->file, node_of_pod(c, node));
@@ -445,7 +445,7 @@ void nodes_kill(struct cluster *c, uint32_t nodes, uint32_t programs) {
     EACH_PLACE(node, nodes)
         EACH_PLACE(i, c->node[node].runs & programs) {
             if (c->driver->report(c, (uint8_t)node).status.up) c->node[node].program[i].restarts = 0;
-            mark_stopped(c, (uint8_t)node, (uint8_t)i, NULL);
+            mark_stopped(c, (uint8_t)node, (uint8_t)i, nullptr);
         }
 }
 
@@ -645,7 +645,7 @@ void node_admit(struct cluster *c, uint8_t node) {
 
 void node_vacate(struct cluster *c, uint8_t node) {
     inside_read(c);
-    if (node_still_runs(c, node)) host_disk(c->host, node, (struct disk_request){DISK_INSPECT}, NULL);
+    if (node_still_runs(c, node)) host_disk(c->host, node, (struct disk_request){DISK_INSPECT}, nullptr);
     nodes_kill(c, 1u << node, ALL_PROGRAMS);
     faults_vacate(&c->faults, node);
     c->world.activity.vacant |= 1u << node;

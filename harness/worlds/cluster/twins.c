@@ -76,7 +76,7 @@ void twins_update_routes(struct cluster *c) {
 
 /* Frames alone prove too little: a twin that waits for all its peers to boot greets them forever, but never votes. */
 struct fault_evidence twin_evidence(const struct cluster *c, uint8_t node, bool at_end) {
-    if (!world_is_byzantine(&c->world, node)) return (struct fault_evidence){0};
+    if (!world_is_byzantine(&c->world, node)) return (struct fault_evidence){};
     uint64_t frames = frames_sent(c, node);
     bool counts = !at_end || was_ready(c, c->world.activity.twins.partner[node]);
     return (struct fault_evidence){counts ? frames : 0, frames};

@@ -35,7 +35,7 @@ static void remove_memory(char *path) { /* frees the path */
 
 static void remove_layer(struct host *h, uint8_t node, uint8_t container) {
     if (h->node[node].layer_of[container]) remove_memory(layer_path(h, node, container, ""));
-    h->node[node].layer_of[container] = NULL;
+    h->node[node].layer_of[container] = nullptr;
 }
 
 /* Also removes the layers of the containers after the first. */
@@ -121,19 +121,19 @@ static int choose_groups(const struct host_program *p, const struct image_user *
 static int choose_user(struct host *h, uint8_t node, const struct host_program *p, struct host_container *c,
                        struct error *e) {
     struct arena *memory = &h->node[node].memory;
-    struct image_user user = {0};
+    struct image_user user = {};
     const char *name = p->container.user || !p->image ? p->container.user : json_text_at(p->image->config, "User");
     if (name && image_find_user(p->image, name, &user, e)) return -1;
     const struct target *t = target_of_node(h->user.target, node_of_slot(h->user.slots, node));
     if (!user.uid && !p->container.user && t->runs_as_nobody) user.uid = user.gid = USER_NOBODY;
-    struct user_groups groups = {0};
+    struct user_groups groups = {};
     if (choose_groups(p, &user, &groups, e)) return -1;
     confinement_run_as(c->confinement, (struct user_ids){user.uid, user.gid});
     confinement_set_groups(c->confinement, &groups);
     if (!p->image) return 0;
 
     const char *added[] = {arena_take(memory, xformat("HOME=%s", user.home)),
-                           arena_take(memory, xformat("HOSTNAME=%s", confinement_host_name(c->confinement))), NULL};
+                           arena_take(memory, xformat("HOSTNAME=%s", confinement_host_name(c->confinement))), nullptr};
     c->image_env = copy_environment(memory, added, p->image->env);
     return 0;
 }
@@ -169,14 +169,14 @@ static int change_view(struct host *h, uint8_t node, struct host_container *c, s
     if (!keeps_layer) remove_layer(h, node, c->number);
     if (!keeps_layer && c->image && make_layer(h, node, c, e)) return -1;
     c->view.layer = h->node[node].layers;
-    return confinement_use_view(confinement, c->image ? &c->view : NULL, e);
+    return confinement_use_view(confinement, c->image ? &c->view : nullptr, e);
 }
 
 const struct host_container *host_use_container(struct host *h, uint8_t node, const struct host_program *p,
                                                 struct error *e) {
     if (p->container.shares_pids && !p->image) {
         error_set(e, "with share_processes, each container of the pod needs an image");
-        return NULL;
+        return nullptr;
     }
 
     struct arena *memory = &h->node[node].memory;
@@ -187,17 +187,17 @@ const struct host_container *host_use_container(struct host *h, uint8_t node, co
                                  p->image};
     const char *directory = arena_take(memory, xstrdup(p->directory ? p->directory : h->layout.nodes[node].folder));
     c->directory = p->command_env ? directory : h->layout.nodes[node].folder;
-    c->env = copy_environment(memory, (const char *const[]){NULL}, p->command_env);
+    c->env = copy_environment(memory, (const char *const[]){nullptr}, p->command_env);
     if (p->image) {
         c->view = (struct confinement_view){arena_take(memory, layer_path(h, node, number, "/root")),
                                             arena_take(memory, layer_path(h, node, number, "/tmp"))};
         if (strcmp(directory, h->layout.nodes[node].folder) != 0) c->view.directory = directory;
         c->view.shares_pids = p->container.shares_pids;
-        if (pod_number && use_sandbox(h, node, pod_number, &c->view, e)) return NULL;
-        if (volumes_prepare(h, node, p, memory, &c->view, e)) return NULL;
+        if (pod_number && use_sandbox(h, node, pod_number, &c->view, e)) return nullptr;
+        if (volumes_prepare(h, node, p, memory, &c->view, e)) return nullptr;
         programs_add_image(&h->programs, p->image);
     }
-    if (change_view(h, node, c, e) || choose_user(h, node, p, c, e)) return NULL;
+    if (change_view(h, node, c, e) || choose_user(h, node, p, c, e)) return nullptr;
     if (p->image) host_provide_folders(h, node, c->confinement, p->env);
     struct filesystem *disk = h->node[node_of_slot(h->user.slots, node)].filesystem;
     if (disk && p->container.name)
@@ -236,7 +236,7 @@ static bool has_mounts(const struct host_node *n) {
  * syncs the line of pg_hba.conf that lets clients in, so every early power loss would lock them out. */
 void host_sync_volumes(struct host *h) {
     for (uint8_t node = 0; node < h->layout.size; node++)
-        if (has_mounts(&h->node[node])) host_disk(h, node, (struct disk_request){DISK_SYNC}, NULL);
+        if (has_mounts(&h->node[node])) host_disk(h, node, (struct disk_request){DISK_SYNC}, nullptr);
 }
 
 int host_reboot(struct host *h, uint8_t node, bool keeps_layer, struct error *e) {
@@ -244,7 +244,7 @@ int host_reboot(struct host *h, uint8_t node, bool keeps_layer, struct error *e)
     remove_sandbox(h, node);
     if (!keeps_layer) remove_layer(h, node, 0);
     /* The disk may have lost its volumes, so the next start prepares and mounts them again. */
-    return confinement_use_view(h->confinement[node], NULL, e);
+    return confinement_use_view(h->confinement[node], nullptr, e);
 }
 
 void host_close_container(struct host *h, uint8_t node) {

@@ -47,7 +47,7 @@ void host_init(struct host *h, const struct host_ops *ops, const struct host_use
 /* Unless the fault has affected packets, too, its evidence counts only requests or segments. */
 void host_set_file_faults(struct host *h, uint8_t node, struct disk_condition (*adapt)(struct disk_condition c)) {
     const struct faults *all = h->user.faults;
-    struct file_fault *list = NULL;
+    struct file_fault *list = nullptr;
     size_t count = 0, capacity = 0;
     for (uint32_t i = 0; all && i < all->slots; i++) {
         const struct fault_spec *spec = &all->list[i].spec;
@@ -123,7 +123,7 @@ void host_close_nodes(struct host *h, const char *temporary) {
         for (struct host_log *log = n->log; log < n->log + PROGRAMS_MAX; log++) host_close_log(log);
         for (size_t i = 0; i < HOST_OPENED_FILES_MAX; i++) free(n->opened[i].path);
     }
-    const char *folder = h->user.world->discards_files ? NULL : h->user.config->output.folder;
+    const char *folder = h->user.world->discards_files ? nullptr : h->user.config->output.folder;
     if (folder) programs_save(&h->programs, folder, temporary, h->user.target->folder, h->fills_cache);
     if (folder && h->libraries && h->programs.count && h->files == &local_files) save_platform(h, temporary);
     json_decref(h->libraries);
@@ -183,9 +183,9 @@ void host_show_folders(const struct host *h) {
 /* The user may have set the variable to any other folder. */
 static const char *assertions_folder(const char *variable, const char *node_folder) {
     static const char name[] = "ANTITHESIS_OUTPUT_DIR=";
-    if (!begins_with(variable, name)) return NULL;
+    if (!begins_with(variable, name)) return nullptr;
     const char *path = variable + strlen(name);
-    return begins_with(path, node_folder) && !strchr(path + strlen(node_folder), '/') ? path : NULL;
+    return begins_with(path, node_folder) && !strchr(path + strlen(node_folder), '/') ? path : nullptr;
 }
 
 /* Compose files and manifests have no `cluster.here`, and mount what they need. */
@@ -217,7 +217,7 @@ static void show_interpreter(struct confinement *c, const char *program) {
 
 void host_show_command(struct host *h, struct confinement *c, const char *const *argv, const char *const *env) {
     if (confinement_view(c)) return;
-    char *program = program_find(argv[0]), *real = program ? realpath(program, NULL) : NULL;
+    char *program = program_find(argv[0]), *real = program ? realpath(program, nullptr) : nullptr;
     if (real) confinement_show(c, real);
     if (real && should_follow(h, real)) show_interpreter(c, real);
     free(real);

@@ -44,7 +44,7 @@ static json_t *describe_loss(const struct file_loss *l) {
     static const char *const names[] = {[FILE_GONE] = "is gone, because its name was not synced",
                                         [FILE_BACK] = "is back, because its removal or renaming was not synced",
                                         [FILE_REPLACED] = "is the earlier file again, because its name was not synced"};
-    struct buffer text = {0};
+    struct buffer text = {};
     if (l->name != FILE_STAYED) buffer_printf(&text, "; %s", names[l->name]);
     if (l->writes_lost) buffer_printf(&text, "; lost %lu write%s", l->writes_lost, plural(l->writes_lost));
     if (l->writes_torn) buffer_printf(&text, "; has %lu torn write%s", l->writes_torn, plural(l->writes_torn));
@@ -117,7 +117,7 @@ static int write_files(struct host *h, uint8_t node, const struct third_party_pr
 }
 
 static int copy_disk(struct host *h, uint8_t from, uint8_t to, struct error *e) {
-    if (folder_copy(disk_of(h, from), disk_of(h, to), &(uint64_t){0}) == 0) return 0;
+    if (folder_copy(disk_of(h, from), disk_of(h, to), &(uint64_t){}) == 0) return 0;
     return error_set(e, "cannot copy the disk of %s: %s", node_name(from).text, strerror(errno));
 }
 
@@ -138,7 +138,7 @@ static int check_installed(struct host *h, struct error *e) {
 }
 
 static char *follow(struct host *h, uint8_t node, uint8_t program, const char *suffix) {
-    return h->user.target->assertions ? xformat("%s%s", h->layout.nodes[node].folder, suffix) : NULL;
+    return h->user.target->assertions ? xformat("%s%s", h->layout.nodes[node].folder, suffix) : nullptr;
 }
 
 static int flush(struct host *h, struct error *e) {

@@ -22,7 +22,7 @@ struct log_mask {
 };
 
 struct log_mask *log_mask_new(int file) {
-    if (!secrets_exist()) return NULL;
+    if (!secrets_exist()) return nullptr;
     struct log_mask *m = xmalloc(sizeof *m);
     *m = (struct log_mask){file, PTHREAD_MUTEX_INITIALIZER};
     return m;
@@ -57,7 +57,7 @@ int log_mask_write(struct log_mask *m, int file, struct bytes text) {
 }
 
 void log_mask_end_line(struct log_mask *m) {
-    if (m) write_masked(m, (struct bytes){0}, true); /* machine_check notices a full disk */
+    if (m) write_masked(m, (struct bytes){}, true); /* machine_check notices a full disk */
 }
 
 void log_mask_keep_replaced(struct log_mask *m) {

@@ -74,7 +74,7 @@ static void *copy_output(void *ctx) {
         poll(fds, 2, -1);
         drain(p);
     }
-    return NULL;
+    return nullptr;
 }
 
 static void free_pipe(struct log_pipe *p) {
@@ -166,7 +166,7 @@ bool host_release_log(struct host_log *log) {
 void host_close_log(struct host_log *log) {
     if (log->pipe) {
         eventfd_write(log->pipe->stop, 1);
-        pthread_join(log->pipe->thread, NULL);
+        pthread_join(log->pipe->thread, nullptr);
         free_pipe(log->pipe);
     }
     if (log->sealed) copy_sealed(log);
@@ -177,5 +177,5 @@ void host_close_log(struct host_log *log) {
     }
     if (log->path && log->fd >= 0) close(log->fd);
     free(log->path);
-    *log = (struct host_log){0};
+    *log = (struct host_log){};
 }

@@ -19,8 +19,8 @@
 
 /* Returns the first value of this field in /proc/cpuinfo, or NULL. The caller frees it. */
 static char *cpu_field(const char *name) {
-    char *all = file_read_text("/proc/cpuinfo"), *value = NULL;
-    const char *line = strstr(all, name), *colon = line ? strstr(line, ": ") : NULL;
+    char *all = file_read_text("/proc/cpuinfo"), *value = nullptr;
+    const char *line = strstr(all, name), *colon = line ? strstr(line, ": ") : nullptr;
     if (colon) value = xformat("%.*s", (int)strcspn(colon + 2, "\n"), colon + 2);
     free(all);
     return value;
@@ -42,7 +42,7 @@ void platform_add_opened(json_t *libraries, int fd) {
 }
 
 void platform_add_linked(json_t *libraries, const char *program) {
-    char path[PATH_MAX], *list = program_output((const char *const[]){"ldd", program, NULL}, &(bool){0});
+    char path[PATH_MAX], *list = program_output((const char *const[]){"ldd", program, nullptr}, &(bool){});
     for (const char *at = list; (at = strstr(at, "=> /")); at++)
         if (sscanf(at, "=> %4095s", path) == 1) add_library(libraries, path);
     free(list);
@@ -52,7 +52,7 @@ void platform_add_linked(json_t *libraries, const char *program) {
 static json_t *describe_library(const char *path) {
     char real[PATH_MAX];
     uint64_t hash;
-    if (!realpath(path, real) || file_hash(real, &hash)) return NULL;
+    if (!realpath(path, real) || file_hash(real, &hash)) return nullptr;
     return json_pack("{s:o, s:o}", "file", json_text(real), "hash", json_sprintf("%016lx", hash));
 }
 
@@ -130,11 +130,11 @@ static bool compare_text(const json_t *then, const json_t *now, const char *key,
 
 void platform_changes(const char *folder, json_t *changes) {
     char *file = xformat("%s/" PLATFORM_FILE, folder);
-    json_t *then = json_load_file(file, 0, NULL);
+    json_t *then = json_load_file(file, 0, nullptr);
     free(file);
     if (!then) return;
 
-    json_t *libraries = json_object_get(then, "libraries"), *now = describe_platform(libraries, NULL);
+    json_t *libraries = json_object_get(then, "libraries"), *now = describe_platform(libraries, nullptr);
     if (!compare_text(then, now, "cpu", "CPU", changes) &&
         strcmp(json_text_at(then, "cpu_flags"), json_text_at(now, "cpu_flags")) != 0)
         json_array_append_new(changes, json_string("the CPU has other flags than those in " PLATFORM_FILE));

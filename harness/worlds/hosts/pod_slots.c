@@ -68,13 +68,13 @@ static bool apply(struct host *h, uint8_t number, enum fault_kind kind, const st
 
 /* A fault of single files has its evidence in the file system, which only the node's own number stands for. */
 static struct fault_evidence count(struct host *h, uint8_t number, const struct fault_spec *spec, bool at_end) {
-    if (is_extra_slot(h->user.slots, number) && spec->file[0]) return (struct fault_evidence){0};
+    if (is_extra_slot(h->user.slots, number) && spec->file[0]) return (struct fault_evidence){};
     return inner(h)->count(h, slot_of(h, number), spec, at_end);
 }
 
 /* The node gets the syncs of all its slots, and an old pod none. */
 static struct disk_counters count_disk(struct host *h, uint8_t number) {
-    if (is_extra_slot(h->user.slots, number)) return (struct disk_counters){0};
+    if (is_extra_slot(h->user.slots, number)) return (struct disk_counters){};
     struct disk_counters sum = inner(h)->count_disk(h, number);
     EACH_PLACE(slot, with_extra_slots(h->user.slots, 1u << number) & ~(1u << number)) {
         struct disk_counters one = inner(h)->count_disk(h, (uint8_t)slot);

@@ -61,7 +61,7 @@ void programs_add_image(struct programs *all, const struct container_image *imag
 /* Returns the name of the image that an entry of the list stands for, or NULL if it is a path. */
 static const char *image_name_of(const char *entry) {
     bool is_image = strncmp(entry, IMAGE_DIGEST_PREFIX, strlen(IMAGE_DIGEST_PREFIX)) == 0;
-    return is_image && strlen(entry) > IMAGE_DIGEST_BYTES ? entry + IMAGE_DIGEST_BYTES : NULL;
+    return is_image && strlen(entry) > IMAGE_DIGEST_BYTES ? entry + IMAGE_DIGEST_BYTES : nullptr;
 }
 
 static bool image_has_changed(const char *entry) {
@@ -88,7 +88,7 @@ void programs_collect_in(struct programs *all) {
 }
 
 void programs_free(struct programs *all) {
-    if (all == collected) collected = NULL;
+    if (all == collected) collected = nullptr;
     for (size_t i = 0; i < all->count; i++) {
         if (collected) programs_add_path(collected, all->paths[i]);
         free(all->paths[i]);
@@ -124,11 +124,11 @@ void programs_add_name(struct programs *all, const char *name) {
 char *program_source(const char *path) {
     static const char cache[] = "/__pycache__/"; /* holds NAME.cpython-311.pyc for ../NAME.py */
     const char *name = basename(path), *folder = strstr(path, cache);
-    if (!folder || folder + strlen(cache) != name) return NULL;
+    if (!folder || folder + strlen(cache) != name) return nullptr;
     char *source = xformat("%.*s/%.*s.py", (int)(folder - path), path, (int)strcspn(name, "."), name);
     if (access(source, F_OK) == 0) return source;
     free(source);
-    return NULL;
+    return nullptr;
 }
 
 void programs_add_file(struct programs *all, int fd, const char *folder) {
@@ -167,7 +167,7 @@ static bool has_hash(const char *path, uint64_t hash) {
 
 /* Returns the path without links, which the caller frees. Frees `path`. */
 static char *resolve(char *path) {
-    char *real = path ? realpath(path, NULL) : NULL;
+    char *real = path ? realpath(path, nullptr) : nullptr;
     if (!real) return path;
     free(path);
     return real;
@@ -243,7 +243,7 @@ static FILE *open_list(const char *folder) {
 }
 
 bool programs_moved(const char *folder, const char *here, char path[PATH_MAX]) {
-    FILE *in = here ? open_list(folder) : NULL;
+    FILE *in = here ? open_list(folder) : nullptr;
     bool found = false;
     while (in && !found && fscanf(in, "%*x %4095[^\n]", path) == 1)
         found = *path == '/' && path[strlen(path) - 1] == '/';

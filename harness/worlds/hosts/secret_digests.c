@@ -30,7 +30,7 @@ static void create_key(char *path) {
 /* Returns an empty buffer if this machine has no key. */
 static struct buffer read_key(bool may_create) {
     struct buffer key = {};
-    char *path = sodium_init() < 0 ? NULL : cache_path("secret-key", &(struct error){""});
+    char *path = sodium_init() < 0 ? nullptr : cache_path("secret-key", &(struct error){""});
     if (path && may_create && access(path, F_OK)) create_key(path);
     if (!path || file_read(path, KEY_BYTES, &key) || key.size != KEY_BYTES) key.size = 0;
     free(path);
@@ -53,7 +53,8 @@ static json_t *digest_of(const struct buffer *key, const struct named_secret *n)
 int secret_digests_save(const struct secret_set *s, const char *folder, struct error *e) {
     if (!s->count) return 0;
     struct buffer key = read_key(true);
-    json_t *digests = json_object(), *root = json_pack("{s:o, s:o}", "key", digest_of(&key, NULL), "secrets", digests);
+    json_t *digests = json_object(),
+           *root = json_pack("{s:o, s:o}", "key", digest_of(&key, nullptr), "secrets", digests);
     for (size_t i = 0; i < s->count; i++) json_object_set_new(digests, s->items[i].name, digest_of(&key, &s->items[i]));
 
     char *path = xformat("%s/" SECRET_DIGESTS_FILE, folder);
@@ -74,9 +75,9 @@ static bool has_digest(const struct buffer *key, const struct named_secret *n, c
 
 enum secrets_change secret_digests_compare(const struct secret_set *s, const char *folder, struct error *how) {
     char *path = xformat("%s/" SECRET_DIGESTS_FILE, folder);
-    json_t *root = json_load_file(path, 0, NULL), *stored;
+    json_t *root = json_load_file(path, 0, nullptr), *stored;
     struct buffer key = root ? read_key(false) : (struct buffer){}, changes = {};
-    bool has_key = has_digest(&key, NULL, json_object_get(root, "key"));
+    bool has_key = has_digest(&key, nullptr, json_object_get(root, "key"));
     const char *name;
     json_object_foreach(json_object_get(root, "secrets"), name, stored) {
         const struct named_secret *n = secret_set_find(s, name);

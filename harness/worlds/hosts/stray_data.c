@@ -62,8 +62,8 @@ static void find_mapping(void *ctx, int process, pid_t id) {
     struct inspection *s = ctx;
     char line[PATH_MAX + 128];
     int file = s->mapped ? -1 : openat(process, "maps", O_RDONLY | O_CLOEXEC);
-    FILE *maps = file < 0 ? NULL : fdopen(file, "r");
-    while (maps && !s->mapped && fgets(line, sizeof line, maps)) s->mapped = strstr(line, s->path) != NULL;
+    FILE *maps = file < 0 ? nullptr : fdopen(file, "r");
+    while (maps && !s->mapped && fgets(line, sizeof line, maps)) s->mapped = strstr(line, s->path) != nullptr;
     if (maps) fclose(maps);
 }
 
@@ -98,7 +98,7 @@ static bool is_harrow(int process) {
 static void inspect_descriptors(void *ctx, int process, pid_t id) {
     if (is_harrow(process)) return;
     int folder = openat(process, "fd", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR *d = folder < 0 ? NULL : fdopendir(folder);
+    DIR *d = folder < 0 ? nullptr : fdopendir(folder);
     if (!d) return;
     for (const struct dirent *entry; (entry = readdir(d));) {
         char path[PATH_MAX];
@@ -115,7 +115,7 @@ static void inspect_descriptors(void *ctx, int process, pid_t id) {
 /* Looks at the files in a folder, which it closes, and below. Skips mounts: they show the machine's files. */
 static void inspect_folder(struct inspection *s, int folder, const char *path, int depth) {
     struct stat own, st;
-    DIR *d = folder < 0 ? NULL : fdopendir(folder);
+    DIR *d = folder < 0 ? nullptr : fdopendir(folder);
     if (!d) return;
     fstat(folder, &own);
     for (const struct dirent *entry; !s->host->stray_data[0] && (entry = readdir(d));) {

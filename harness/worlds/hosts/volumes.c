@@ -39,7 +39,7 @@ static bool is_left_out(const FTSENT *entry) {
 }
 
 static FTS *open_tree(char *top) {
-    return fts_open((char *[]){top, NULL}, FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, order_entries);
+    return fts_open((char *[]){top, nullptr}, FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, order_entries);
 }
 
 static const FTSENT *next_entry(FTS *tree) {
@@ -52,7 +52,7 @@ static const FTSENT *next_entry(FTS *tree) {
 static int copy_file(const char *from, const char *to) {
     int in = open(from, O_RDONLY | O_CLOEXEC), out = in < 0 ? -1 : open(to, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     ssize_t size = -1;
-    while (out >= 0 && (size = sendfile(out, in, NULL, COPY_BYTES_MAX)) > 0) continue;
+    while (out >= 0 && (size = sendfile(out, in, nullptr, COPY_BYTES_MAX)) > 0) continue;
     if (in >= 0) close(in);
     if (out >= 0) close(out);
     return (int)size;
@@ -90,7 +90,7 @@ static int copy_tree(char *from, const char *to, struct error *e) {
 
 /* Lets a replay say which bound file has changed. */
 static void record_files(struct host *h, char *top) {
-    FTS *tree = h->user.config->output.folder ? open_tree(top) : NULL;
+    FTS *tree = h->user.config->output.folder ? open_tree(top) : nullptr;
     size_t count = 0;
     for (const FTSENT *entry; tree && count++ < RECORDED_FILES_MAX && (entry = next_entry(tree));)
         if (entry->fts_info == FTS_F) programs_add_path(&h->programs, entry->fts_path);
@@ -141,14 +141,14 @@ static int place_pod_volume(const struct host *h, uint8_t node, struct container
                             struct arena *memory, const char **source, struct error *e) {
     if (m.ephemeral || !m.source)
         m.source = arena_take(memory, xformat("%s@%u", m.source ? m.source : m.target, pod_number));
-    if (place_on_disk(h, node, &m, NULL, memory, source, e)) return -1;
+    if (place_on_disk(h, node, &m, nullptr, memory, source, e)) return -1;
     char *path = arena_take(memory, xformat("%s%s", disk_of(h, node), *source + strlen(h->layout.nodes[node].folder)));
     return enter_subpath(&m, path, memory, source, e);
 }
 
 static int find_bound(const struct container_mount *m, struct arena *memory, char **out, struct error *e) {
     struct stat st;
-    char *real = realpath(m->source, NULL);
+    char *real = realpath(m->source, nullptr);
     if (!real && errno == ENOENT && !m->read_only) return 0; /* Docker creates a folder */
     if (!real || stat(*out = arena_take(memory, real), &st))
         return error_set(e, "cannot mount %s at %s: %s", m->source, m->target, strerror(errno));
@@ -160,14 +160,14 @@ static int find_bound(const struct container_mount *m, struct arena *memory, cha
 static const char *resolve_target(const struct container_image *image, const char *target, struct arena *memory,
                                   bool *is_in_image) {
     char *resolved = image_resolve(image, target);
-    *is_in_image = resolved != NULL;
+    *is_in_image = resolved != nullptr;
     return arena_take(memory, resolved ? resolved : path_normalize(target));
 }
 
 /* Returns the first of the outermost writable bind mounts that hold `content`, or NULL. Sets *top to what it binds. */
 static const struct container_mount *find_holder(const struct container_options *c, const char *content,
                                                  char top[PATH_MAX]) {
-    const struct container_mount *holder = NULL;
+    const struct container_mount *holder = nullptr;
     for (const struct container_mount *m = c->mounts; m < c->mounts + c->mounts_count; m++) {
         char real[PATH_MAX];
         if (m->type != MOUNT_BIND || m->read_only || !realpath(m->source, real)) continue;
@@ -187,7 +187,7 @@ static int share_copy(const struct host *h, uint8_t node, const struct host_prog
     const struct container_mount *holder = find_holder(&p->container, content, top);
     if (!holder || !realpath(disk_of(h, node), disk)) return 0;
     const struct container_mount m = {MOUNT_BIND,
-                                      .target = resolve_target(p->image, holder->target, memory, &(bool){0})};
+                                      .target = resolve_target(p->image, holder->target, memory, &(bool){})};
     const char *copy;
     if (place_on_disk(h, node, &m, top, memory, &copy, e)) return -1;
 
@@ -230,7 +230,7 @@ static void name_for_faults(const struct host *h, uint8_t node, const struct con
     char *normal = path_normalize(given);
     filesystem_add_view(h->node[node].filesystem, m->source + size + 1, m->target);
     filesystem_add_view(h->node[node].filesystem, m->source + size + 1, normal);
-    char *own = container ? xformat("/%s:%s", container, normal) : NULL;
+    char *own = container ? xformat("/%s:%s", container, normal) : nullptr;
     if (own) filesystem_add_view(h->node[node].filesystem, m->source + size + 1, own);
     free(own);
     free(normal);
@@ -238,7 +238,7 @@ static void name_for_faults(const struct host *h, uint8_t node, const struct con
 
 static int place_mount(struct host *h, uint8_t node, const struct host_program *p, struct container_mount m,
                        struct arena *memory, struct confinement_view *view, struct error *e) {
-    char *content = NULL;
+    char *content = nullptr;
     bool is_in_image;
     m.target = resolve_target(p->image, m.target, memory, &is_in_image);
     for (size_t i = 0; i < view->mounts_count; i++)
@@ -277,7 +277,7 @@ static int order_mounts(const void *a, const void *b) {
 
 int volumes_prepare(struct host *h, uint8_t node, const struct host_program *p, struct arena *memory,
                     struct confinement_view *view, struct error *e) {
-    json_t *volumes = p->container.pod_number ? NULL : json_object_get(p->image->config, "Volumes");
+    json_t *volumes = p->container.pod_number ? nullptr : json_object_get(p->image->config, "Volumes");
     view->mounts = arena_alloc(memory, CONFINEMENT_MOUNTS_MAX * sizeof *view->mounts);
     for (size_t i = 0; i < p->container.mounts_count; i++)
         if (add_mount(h, node, p, p->container.mounts[i], memory, view, e)) return -1;

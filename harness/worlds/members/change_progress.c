@@ -123,12 +123,12 @@ static void decide(struct membership *m, struct change *c, enum change_outcome o
 
 static void refuse(struct membership *m, struct change *c, uint32_t places, const char *what) {
     set_reason(c, "n%d %s", __builtin_ctz(places) + 1, what);
-    decide(m, c, OUTCOME_REFUSED, NULL);
+    decide(m, c, OUTCOME_REFUSED, nullptr);
 }
 
 static void stop_asking(struct membership *m, struct change *c) {
     bool may_show = c->uncertain || c->in_flight;
-    decide(m, c, may_show ? OUTCOME_UNKNOWN : c->blocked && !c->asked ? OUTCOME_REFUSED : OUTCOME_GIVEN_UP, NULL);
+    decide(m, c, may_show ? OUTCOME_UNKNOWN : c->blocked && !c->asked ? OUTCOME_REFUSED : OUTCOME_GIVEN_UP, nullptr);
 }
 
 /* A place that may still be removed must not be added: the request would name a node that is then wiped. */
@@ -233,7 +233,7 @@ static void advance_pending(struct membership *m, struct change *c, bool shown) 
     bool may_expire = !m->healed || waits_for_dead_member || c->blocked;
     if (!c->asked || c->blocked || shown || m->faulty || m->unsteady_ns == now_ns) c->waiting_ns = now_ns;
     if (c->verdict != OUTCOME_PENDING && !shown) {
-        decide(m, c, c->verdict, NULL);
+        decide(m, c, c->verdict, nullptr);
     } else if (now_ns >= c->deadline_ns && may_expire) {
         /* The scenario may have named a node that cannot help. Otherwise a healthy cluster owes a decision. */
         bool hangs = !c->wanted.via && !waits_for_dead_member && now_ns - c->waiting_ns >= CHANGE_TIMEOUT_NS - NS_PER_S;
@@ -261,7 +261,7 @@ static void advance(struct membership *m, struct change *c, uint32_t changed) {
         advance_pending(m, c, shown);
     else if (!c->in_flight && views_are_calm(m, c->answered_ns)) {
         c->uncertain = false;
-        decide(m, c, c->outcome == OUTCOME_UNKNOWN ? OUTCOME_GIVEN_UP : c->outcome, NULL);
+        decide(m, c, c->outcome == OUTCOME_UNKNOWN ? OUTCOME_GIVEN_UP : c->outcome, nullptr);
     }
 }
 

@@ -7,7 +7,7 @@ struct prospect { /* the places that may get a vote, and those that may lose the
 };
 
 static struct prospect open_changes(const struct membership *m, const struct change *except) {
-    struct prospect p = {0};
+    struct prospect p = {};
     EACH_OPEN(c, m) {
         if (c == except || !c->asked) continue;
         p.gain |= c->request.voters;
@@ -23,7 +23,7 @@ static bool keeps_quorum_of(const struct membership *m, uint32_t voters, struct 
 
 static bool keeps_quorum(const struct membership *m, struct prospect p, uint32_t healthy) {
     return keeps_quorum_of(m, m->current.voters, p, healthy) &&
-           (!m->current.outgoing || keeps_quorum_of(m, m->current.outgoing, (struct prospect){0}, healthy));
+           (!m->current.outgoing || keeps_quorum_of(m, m->current.outgoing, (struct prospect){}, healthy));
 }
 
 static bool is_safe_with(const struct membership *m, const struct change *c, struct prospect p, uint32_t healthy) {
@@ -53,11 +53,11 @@ bool membership_may_destroy(const struct membership *m, uint32_t nodes) {
     uint32_t dead = views_dead(m) | (nodes & ~m->world->activity.vacant);
     /* A change may give any slot a vote later. */
     return quorums_survive(&m->world->quorums, first_nodes(m->places), m->world->roster.dead | nodes) &&
-           keeps_quorum(m, open_changes(m, NULL), ~dead);
+           keeps_quorum(m, open_changes(m, nullptr), ~dead);
 }
 
 bool guard_quorum_lost(const struct membership *m) {
     bool forced = false;
     for (size_t i = 0; i < m->count; i++) forced |= m->changes[i].wanted.force && m->changes[i].asked;
-    return forced && views_dead(m) && !keeps_quorum(m, open_changes(m, NULL), ~views_dead(m));
+    return forced && views_dead(m) && !keeps_quorum(m, open_changes(m, nullptr), ~views_dead(m));
 }

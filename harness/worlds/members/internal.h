@@ -54,7 +54,7 @@ struct membership {
 };
 
 #define EACH_OPEN(c, m)                                                                                                \
-    for (struct change *c = (m)->count ? (m)->changes + (m)->first_open : NULL; c && c < (m)->changes + (m)->count;    \
+    for (struct change *c = (m)->count ? (m)->changes + (m)->first_open : nullptr; c && c < (m)->changes + (m)->count; \
          c++)                                                                                                          \
         if (c->open)
 

@@ -74,7 +74,7 @@ static uint32_t nodes_showing(const struct membership *m, uint32_t among, const 
 /* Among views of one version the leader's wins, and then the most common one. A node that has left returns only with a
  * greater version, which a late request can cause. */
 static const struct members_view *newest_view(const struct membership *m, uint32_t committed) {
-    const struct members_view *best = NULL;
+    const struct members_view *best = nullptr;
     uint32_t best_weight = 0;
     EACH_PLACE(node, committed) {
         const struct members_view *view = &m->views[node];
@@ -112,7 +112,7 @@ uint32_t views_merge(struct membership *m) {
     const struct members_view *newest = newest_view(m, committed);
     if (newest && m->is_forming)
         m->is_forming = members_all(&m->current) & ~(views_dead(m) | members_all(&newest->members));
-    if (m->is_forming) newest = NULL;
+    if (m->is_forming) newest = nullptr;
     uint32_t changed = newest ? differences(&m->current, &newest->members) : 0;
     if (newest) {
         m->current = newest->members;

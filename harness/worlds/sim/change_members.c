@@ -39,7 +39,7 @@ static void retire(struct world *w, uint8_t node) {
     struct sim *s = (struct sim *)w;
     if (w->activity.vacant >> node & 1) return;
     if (world_is_traced(w)) trace_node(s, TRACED_STEP, node, "is retired");
-    node_crash(&s->node[node], NULL);
+    node_crash(&s->node[node], nullptr);
     faults_vacate(&s->faults, node);
     w->activity.vacant |= 1u << node;
 }
@@ -80,7 +80,7 @@ static bool read_change(const struct frame *f, struct member_change *change) {
 static struct change_request *find_request(struct sim *s, uint64_t token) {
     for (uint32_t i = 0; i < s->requests_count; i++)
         if (s->requests[i].token == token) return &s->requests[i];
-    return NULL;
+    return nullptr;
 }
 
 static void end_request(struct sim *s, struct change_request *r, enum change_answer answer, const char *text) {
@@ -132,7 +132,7 @@ void members_on_crash(struct sim *s, uint8_t node) {
 }
 
 void members_request_text(const struct frame *f, char *out, size_t size) {
-    struct member_change c = {0};
+    struct member_change c = {};
     read_change(f, &c);
     const struct {
         const char *verb;

@@ -59,8 +59,8 @@ void clients_reset(struct sim *s) {
         struct sim_client *c = &s->clients[i];
         slot_reset(&c->slot, &s->slots, i);
         free(c->earlier);
-        c->earlier = NULL;
-        c->request = (struct sent_request){0};
+        c->earlier = nullptr;
+        c->request = (struct sent_request){};
     }
 }
 

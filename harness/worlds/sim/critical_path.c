@@ -18,7 +18,7 @@ enum { SEARCHED_MAX = 1 << 10 }; /* for one request; after that, each batch coun
 
 /* The oldest waits are overwritten. Returns NULL for those, and for NO_WAIT. */
 static struct wait *find_wait(const struct critical_paths *p, uint64_t id) {
-    return id == NO_WAIT || p->count - id >= WAITS_KEPT ? NULL : &p->waits[id % WAITS_KEPT];
+    return id == NO_WAIT || p->count - id >= WAITS_KEPT ? nullptr : &p->waits[id % WAITS_KEPT];
 }
 
 uint64_t path_record_wait(struct critical_paths *p, struct wait w) {
@@ -85,7 +85,7 @@ static const struct step *search_request(struct search *s, uint64_t answer) {
              in = find_wait(s->paths, in->inputs))
             if (w->part != PART_DISK || in->part != PART_DISK) visit(s, in, i);
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Adds the chain from that step to the answer. No wait covers the time in which a node works, or in which its input
@@ -106,7 +106,7 @@ static void add_chain(const struct search *s, const struct step *step, uint64_t 
 static const struct wait *trigger_of(const struct critical_paths *p, uint64_t id) {
     const struct wait *w = find_wait(p, id);
     while (w && w->kind == WAIT_BATCH) w = find_wait(p, w->cause);
-    return w && w->kind != WAIT_REQUEST ? w : NULL;
+    return w && w->kind != WAIT_REQUEST ? w : nullptr;
 }
 
 /* A chain that was already under way when the node took the request belongs to an earlier round of messages, until it
@@ -139,7 +139,7 @@ static void add_other_chain(const struct sim *s, uint64_t answer, uint64_t taken
 static const struct sent_request *request_of(const struct sim_client *c, uint64_t token) {
     const struct sent_request *r =
         c->request.token == token || !c->earlier ? &c->request : &c->earlier[token % TRIES_KEPT];
-    return r->token == token ? r : NULL;
+    return r->token == token ? r : nullptr;
 }
 
 /* The path is that of the try whose result the client takes, which need not be its latest. */
@@ -161,7 +161,7 @@ void path_split(struct sim *s, struct sim_client *c, uint64_t token, uint64_t an
     search.paths = &s->paths;
     search.request = find_wait(&s->paths, sent->wait);
     search.count = 0;
-    const struct step *first = search.request ? search_request(&search, answer) : NULL;
+    const struct step *first = search.request ? search_request(&search, answer) : nullptr;
     if (first) {
         add_chain(&search, first, s->now_ns, parts);
         return;

@@ -10,7 +10,7 @@ enum { WORD_BYTES = 8, SIZE_BYTES = 4 };
 const struct field_position *layout_find(const struct message_layout *l, const char *name) {
     for (const struct field_position *f = l->fields; f < l->fields + l->count; f++)
         if (strcmp(f->name, name) == 0) return f;
-    return NULL;
+    return nullptr;
 }
 
 static struct bytes payload_of(const struct laid_message *m, const struct field_position *f) {
@@ -86,7 +86,7 @@ static void change_batch(struct bytes batch, struct prng *p, struct buffer *out)
 
     enum { LEFT_OUT, REPEATED, MOVED, WAYS };
     uint64_t chosen = prng_below(p, count), way = prng_below(p, WAYS);
-    struct bytes last = {0};
+    struct bytes last = {};
     r.offset = 0;
     for (uint64_t i = 0; i < count; i++) {
         struct bytes command = read_bytes(&r);
@@ -130,7 +130,7 @@ static void make_payload(const struct laid_message *m, const struct field_positi
 }
 
 static void falsify_payload(struct laid_message *m, const struct field_position *f, const struct falsehood *lie) {
-    struct buffer made = {0};
+    struct buffer made = {};
     make_payload(m, f, lie, &made);
     m->bytes.size = f->offset;
     append_command(&m->bytes, bytes_of(made.data, made.size));

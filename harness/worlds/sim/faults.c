@@ -29,7 +29,7 @@ static int kill_nodes(void *world, const struct fault_spec *spec, uint32_t *reac
         if (spec->kill.grace_ns)
             node_terminate(&s->node[i], spec->kill.grace_ns);
         else
-            node_crash(&s->node[i], spec->kind == FAULT_POWER ? &spec->crash : NULL);
+            node_crash(&s->node[i], spec->kind == FAULT_POWER ? &spec->crash : nullptr);
         if (spec->kill.wipe) sim_disk_wipe(&s->node[i].disk);
         if (disk_crash_damages(&spec->crash) && !sim_disk_damage(&s->node[i].disk, spec->crash, spec->file)) {
             world_no_effect(&s->world, (uint8_t)i, "disk damage", DISK_NOTHING_TO_DAMAGE);
@@ -41,7 +41,7 @@ static int kill_nodes(void *world, const struct fault_spec *spec, uint32_t *reac
 
 static bool end_grace_period(void *world, uint8_t node, const struct fault_spec *spec) {
     struct sim_node *n = &((struct sim *)world)->node[node];
-    if (n->stopping) node_crash(n, NULL);
+    if (n->stopping) node_crash(n, nullptr);
     return !n->up;
 }
 

@@ -49,7 +49,7 @@ static void list_once(struct buffer *list, const char *name) {
 
 /* Returns -1 unless the protocol has the rule's message, and that has its field. */
 static int check_names(const struct sim *s, const struct fault_spec *rule, const char *field, struct error *e) {
-    struct buffer messages = {0}, fields = {0};
+    struct buffer messages = {}, fields = {};
     bool has_message = false, has_field = !*field;
     for (uint8_t kind = 0; kind < MESSAGE_KINDS_MAX; kind++) {
         struct message_layout layout;
@@ -57,7 +57,7 @@ static int check_names(const struct sim *s, const struct fault_spec *rule, const
         if (name) list_once(&messages, name);
         if (!name || (rule->message[0] && strcmp(rule->message, name) != 0)) continue;
         has_message = true;
-        has_field |= layout_find(&layout, field) != NULL;
+        has_field |= layout_find(&layout, field) != nullptr;
         for (uint32_t i = 0; i < layout.count; i++) list_once(&fields, layout.fields[i].name);
     }
 
@@ -109,7 +109,7 @@ void lies_forget(struct sim *s) {
         buffer_free(&(*l)->lie.bytes);
         buffer_free(&(*l)->before.bytes);
         free(*l);
-        *l = NULL;
+        *l = nullptr;
     }
 }
 
@@ -200,7 +200,7 @@ static void report(struct sim *s, const struct active_fault *a, const struct fra
 
 static void report_change(struct sim *s, const struct active_fault *a, uint32_t truth, const struct liar *l) {
     struct frame lie = s->frames[truth];
-    struct buffer what = {0};
+    struct buffer what = {};
     char text[TEXT_MAX];
     if (lie.kind) {
         lie.data = l->lie.bytes.data;
@@ -248,7 +248,7 @@ static uint32_t count_copies(struct sim *s, const struct frame *f, struct sent_k
 
 void lies_send(struct sim *s, uint32_t id) {
     const struct frame truth = s->frames[id]; /* the frames move when there are more */
-    struct liar *l = is_client(s, truth.from) ? NULL : s->liars[truth.from];
+    struct liar *l = is_client(s, truth.from) ? nullptr : s->liars[truth.from];
     if (!l || !s->node[truth.from].up || (!truth.kind && truth.client == OPERATOR)) {
         sim_send_to_copies(s, id);
         return;

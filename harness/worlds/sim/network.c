@@ -48,7 +48,7 @@ void network_reset(struct sim *s) {
             *link_of(s, from, to) = (struct sim_link){.base_ns = base_ns};
         }
     }
-    network_refresh(s, NULL);
+    network_refresh(s, nullptr);
 }
 
 void sim_network_free(struct sim *s) {
@@ -233,7 +233,7 @@ NEVER_INLINE static bool is_received(struct sim *s, const struct frame *f, bool 
     }
     bool intact = !f->corrupted || hash_bytes(bytes_of(f->data, f->size), 0) == f->checksum;
     if (world_is_traced(&s->world))
-        trace_arrival(s, f, down ? "MISSES (down)" : intact ? NULL : "DISCARDS (bad checksum)");
+        trace_arrival(s, f, down ? "MISSES (down)" : intact ? nullptr : "DISCARDS (bad checksum)");
     if (down && intact && !f->duplicate && is_client(s, f->from) && refuses_connections(&s->node[f->to])) {
         clients_refuse(s, f);
         return false;

@@ -31,16 +31,16 @@ struct oracle *oracle_new(void) {
 
 static void choose_protocol(struct oracle *o, const struct protocol *p) {
     const struct protocol *old = o->observer.protocol;
-    o->invariants = p ? p->invariants : NULL;
+    o->invariants = p ? p->invariants : nullptr;
     if (old == p) return;
     if (old && old->invariants) old->invariants->destroy(o->observer.state);
     o->observer.protocol = p;
-    o->observer.state = o->invariants ? o->invariants->create() : NULL;
+    o->observer.state = o->invariants ? o->invariants->create() : nullptr;
 }
 
 void oracle_free(struct oracle *o) {
     if (!o) return;
-    choose_protocol(o, NULL);
+    choose_protocol(o, nullptr);
     kv_free(o->trial);
     free(o->hash_at);
     map64_free(&o->sessions);
@@ -62,7 +62,7 @@ void oracle_reset(struct oracle *o, const struct protocol *p, uint32_t nodes, ui
     memset(o->repeats, 0, nodes * sizeof *o->repeats);
     o->answered = o->answered_checked = o->snapshot = o->snapshot_checked = 0;
     kv_free(o->trial); /* the next run may have other planted bugs */
-    o->trial = NULL;
+    o->trial = nullptr;
     o->elected = false;
     o->observer.broken[0] = o->observer.text[0] = 0;
     if (o->invariants) o->invariants->reset(&o->observer);
@@ -85,13 +85,13 @@ void oracle_reset_reads(struct sim *s) {
     enum read_mode mode = s->protocol->reads_known >> s->config.reads & 1 ? s->config.reads : READ_LOG;
     bool applies = (mode == READ_INDEX || mode == READ_LEASE) && !s->variant.session_reads;
     map64_free(&s->reads.arrival_of);
-    s->reads =
-        (struct reads_observed){.observer = applies && invariants && invariants->meaning ? &s->oracle->observer : NULL,
-                                .clock_ns = time_of_node,
-                                .ctx = s,
-                                .election_timeout_ns = s->config.election_timeout_ns,
-                                .drift_ppm_max = s->config.clock_drift_ppm_max,
-                                .leases = mode == READ_LEASE};
+    s->reads = (struct reads_observed){.observer = applies && invariants && invariants->meaning ? &s->oracle->observer
+                                                                                                : nullptr,
+                                       .clock_ns = time_of_node,
+                                       .ctx = s,
+                                       .election_timeout_ns = s->config.election_timeout_ns,
+                                       .drift_ppm_max = s->config.clock_drift_ppm_max,
+                                       .leases = mode == READ_LEASE};
     for (uint8_t node = 0; node < s->nodes; node++) reads_observe_reset(&s->reads, node, true);
 }
 
@@ -99,8 +99,8 @@ void oracle_reset_reads(struct sim *s) {
  * blame a correct one for believing it. Only the shared invariants remain then, such as "equal states". */
 void oracle_add_faulty(struct sim *s, uint32_t nodes) {
     s->oracle->observer.faulty |= (uint16_t)nodes;
-    s->reads.observer = NULL;
-    if (!s->protocol->tolerates_byzantine) s->oracle->invariants = NULL;
+    s->reads.observer = nullptr;
+    if (!s->protocol->tolerates_byzantine) s->oracle->invariants = nullptr;
 }
 
 static bool is_faulty(const struct oracle *o, uint8_t node) {
@@ -108,7 +108,7 @@ static bool is_faulty(const struct oracle *o, uint8_t node) {
 }
 
 void oracle_enlist(struct oracle *o, uint8_t node, uint32_t incarnation) {
-    o->observer.node[node] = (struct node_seen){0};
+    o->observer.node[node] = (struct node_seen){};
     o->observer.incarnation[node] = incarnation;
     if (o->invariants && o->invariants->enlist) o->invariants->enlist(&o->observer, node);
 }
@@ -321,7 +321,7 @@ void oracle_assertion(struct oracle *o, uint8_t node, const char *text) {
 }
 
 const char *oracle_violation(const struct oracle *o, const char **invariant) {
-    if (!o->observer.broken[0]) return NULL;
+    if (!o->observer.broken[0]) return nullptr;
     if (invariant) *invariant = o->observer.broken;
     return o->observer.text;
 }

@@ -105,7 +105,7 @@ void processor_continue(struct sim_node *n) {
     n->sim->counters.node[n->id].busy_ns += p->slice_ns;
     p->slice_ns = 0;
     for (;;) {
-        struct output *o = p->outputs_first < p->outputs_count ? &p->outputs[p->outputs_first] : NULL;
+        struct output *o = p->outputs_first < p->outputs_count ? &p->outputs[p->outputs_first] : nullptr;
         if (o && o->work_ns) {
             continue_after(n, o->work_ns < SLICE_NS ? o->work_ns : SLICE_NS);
             o->work_ns -= p->slice_ns;

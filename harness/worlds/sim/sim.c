@@ -83,12 +83,12 @@ static void finish_run(struct world *w) {
     /* The checks that follow need the most memory. Only a batch of measured runs uses the paths again. */
     if (w->caller.history->keeps_parts == PARTS_OF_ALL) return;
     free(s->paths.waits);
-    s->paths = (struct critical_paths){0};
+    s->paths = (struct critical_paths){};
 }
 
 static void run_frame_event(struct sim *s, const struct heap_item *item, uint8_t to) {
     uint32_t frame = (uint32_t)(item->payload >> 16);
-    struct sim_node *n = is_client(s, to) ? NULL : s->node + to;
+    struct sim_node *n = is_client(s, to) ? nullptr : s->node + to;
     if (n && n->up && !node_may_run(n, item)) return; /* the frame was queued or rescheduled */
     network_deliver(s, frame, n);
     frame_release(s, frame);
@@ -124,7 +124,7 @@ static void run_event(struct sim *s, const struct heap_item *item) {
         if (n->generation == detail) node_boot(n);
         break;
     case EV_STOP:
-        if (n->stopping && n->generation == detail) node_crash(n, NULL);
+        if (n->stopping && n->generation == detail) node_crash(n, nullptr);
         break;
     case EV_CHANGE_END: members_on_no_answer(s, detail); break;
     case EV_CLIENT_TIMER: slot_on_timer(&s->clients[detail].slot); break;
@@ -147,7 +147,7 @@ static enum world_end run_until(struct world *w, uint64_t time_ns) {
         s->now_ns = item.time_ns;
         if (s->now_ns >= s->timeouts_until_ns) renew_timeouts(s);
         run_event(s, &item);
-        if (s->config.invariants && oracle_violation(s->oracle, NULL)) return WORLD_VIOLATION;
+        if (s->config.invariants && oracle_violation(s->oracle, nullptr)) return WORLD_VIOLATION;
         if (s->world.stopping) return WORLD_STOPPED;
     }
     if (s->now_ns < time_ns) s->now_ns = time_ns;
@@ -323,18 +323,18 @@ int sim_reset(struct world *w, const struct world_config *c, struct error *e) {
     free(w->activity.disks.list);
     world_begin(w, c);
     s->world.activity.trace_hash = hash_u64(c->seed);
-    s->counters = (struct world_counters){0};
+    s->counters = (struct world_counters){};
     s->paths = (struct critical_paths){.waits = s->paths.waits};
     heap_clear(&s->heap);
     s->booting = false;
     s->limits_reached = 0;
     s->timeouts_until_ns = c->stable ? 0 : UINT64_MAX;
     s->waiters.count = s->requests_count = s->requests_made = 0;
-    s->world.membership = s->protocol->members ? &sim_membership : NULL;
+    s->world.membership = s->protocol->members ? &sim_membership : nullptr;
     memset(s->draw_counters, 0, sizeof s->draw_counters);
     memset(s->moment_counts, 0, sizeof s->moment_counts);
     capture_free(s->capture);
-    s->capture = c->output.pcap ? world_capture_new(c, e) : NULL;
+    s->capture = c->output.pcap ? world_capture_new(c, e) : nullptr;
     if (c->output.pcap && !s->capture) return -1;
     if (s->capture) capture_begin(s->capture, 0);
     s->world.partial_order = !s->protocol->orders_all;
@@ -346,7 +346,7 @@ int sim_reset(struct world *w, const struct world_config *c, struct error *e) {
     for (uint32_t i = s->wakes_capacity; i-- > 0;) s->free_wakes[s->free_wakes_count++] = i;
     lies_forget(s);
     free(s->statements);
-    s->statements = NULL;
+    s->statements = nullptr;
     sim_faults_reset(s);
     network_reset(s);
     oracle_reset(s->oracle, s->protocol, s->nodes - c->twins, sim_founders(s));
@@ -363,7 +363,7 @@ struct world *sim_new(const struct world_config *c, struct world_caller caller, 
     s->oracle = oracle_new();
     if (sim_reset(&s->world, c, e) != 0) {
         sim_free(&s->world);
-        return NULL;
+        return nullptr;
     }
     return &s->world;
 }

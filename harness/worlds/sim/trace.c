@@ -49,7 +49,7 @@ static void capture_frame(struct sim *s, const struct frame *f, uint8_t endpoint
     bool is_answer = is_client(s, f->to), peers = !is_answer && !is_client(s, f->from);
     uint16_t server = peers ? WIRE_PEER_PORT : WIRE_CLIENT_PORT;
     uint16_t client = (uint16_t)(FIRST_PORT + (peers || f->client == OPERATOR ? 0 : f->client + 1));
-    struct buffer hello = {0}, frame = {0};
+    struct buffer hello = {}, frame = {};
     append_hello(&hello, s, f);
     append_frame(&frame, s, f);
     struct segment segment = {address_of(f->from), address_of(f->to), is_answer ? server : client,
@@ -163,7 +163,7 @@ static void emit_frame_note(struct sim *s, const struct frame *f, struct trace_n
 
 void trace_send(struct sim *s, const struct frame *f, const struct frame_fate *fate) {
     struct frame_description w = describe_frame(s, f);
-    struct buffer faults = {0};
+    struct buffer faults = {};
     faults_print_link(&s->faults, f->from, f->to, &faults);
     print_line(s, "%s %s %s: %s%s", w.from,
                !fate->copies   ? "LOST"

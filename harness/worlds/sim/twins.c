@@ -45,7 +45,7 @@ static void falsify_result(struct frame *f) {
 }
 
 static void report_conflict(struct sim *s, uint8_t node, const struct sent_statement both[2]) {
-    struct buffer text = {0};
+    struct buffer text = {};
     buffer_printf(&text, "n%u sent conflicting messages: ", node + 1u);
     for (const struct sent_statement *m = both; m < both + 2; m++)
         buffer_printf(&text, "%sthe %s sent n%u \"%s\" at %.3f s", m == both ? "" : ", and ",

@@ -70,12 +70,12 @@ static void durable(struct observer *o, uint8_t node, uint64_t written) {
 }
 
 static void boot(struct observer *o, uint8_t node, const struct durable *d) {
-    struct seen_meta meta = {0};
+    struct seen_meta meta = {};
     log_read_vote(d->meta, &meta.term, &meta.vote);
     logs_observe_boot(o, node, d, meta);
     note_vote(o, node, meta);
     observed(o)->campaign[node].epoch = 0;
-    if (!d->meta.size) observed(o)->grant[node] = (struct seen_grant){0}; /* no message has ever left this node */
+    if (!d->meta.size) observed(o)->grant[node] = (struct seen_grant){}; /* no message has ever left this node */
 }
 
 static void on_answer(struct observer *o, uint8_t node, const struct chain_message *m) {

@@ -41,7 +41,7 @@ static void open_epoch(struct chain_node *r, struct effects *fx) {
     if (r->waits_for_lease) r->waits_for_lease = lease_is_outstanding(r);
     if (log_term(&r->log, r->log.last) != r->epoch &&
         (log_has_room(&r->log, &r->c, 0) || r->watched[order_tail(&r->order)].held == r->log.last))
-        chain_append(r, ENTRY_NOOP, 0, bytes_of(NULL, 0), fx);
+        chain_append(r, ENTRY_NOOP, 0, bytes_of(nullptr, 0), fx);
     chain_advance(r, fx);
 }
 
@@ -106,7 +106,7 @@ struct health {       /* masks of nodes */
 };
 
 static struct health assess(struct chain_node *r) {
-    struct health h = {0};
+    struct health h = {};
     note_progress(r, r->c.self, chain_held(r), 0);
     r->watched[r->c.self].heard_ns = r->now;
     r->watched[r->c.self].failed = false;

@@ -56,7 +56,7 @@ bool chain_message_decode(struct bytes b, struct chain_message *m) {
 }
 
 bool chain_message_lay_out(struct bytes b, uint8_t nodes, struct message_layout *out) {
-    struct chain_message m = {0};
+    struct chain_message m = {};
     struct codec c = layout_reader(b, out);
     code(&c, &m);
     return chain_message_decode(b, &m);

@@ -21,5 +21,5 @@ const struct mutant chain_mutants[] = {
     {"chain/resends-backlog", "C12", "anything",
      "sends all uncommitted updates again in each epoch, so no epoch commits on a narrow link", "harrow 0.5.0",
      .client_visible = true, .rules = BROKEN(resends_sent_list)},
-    {.id = NULL},
+    {.id = nullptr},
 };

@@ -121,8 +121,8 @@ void epaxos_on_offer(struct epaxos *e, uint8_t from, struct effects *fx) {
     if (e->receiving || e->installing) return;
     e->receiving = true;
     e->receive_from = from;
-    e->receive_backoff = (struct backoff){0};
-    e->receiver = (struct receiver){0};
+    e->receive_backoff = (struct backoff){};
+    e->receiver = (struct receiver){};
     e->receive_window = 1;
     e->receive_deadline_ns = e->now + 2 * e->c.election_timeout_ns;
     request_chunk(e, fx);
@@ -298,7 +298,7 @@ static bool is_far_behind(const struct epaxos *e, uint8_t replica) {
 static bool awaits_fetch(struct epaxos *e, uint8_t replica) {
     struct row *row = &e->rows[replica];
     if (!row->fetched || !is_far_behind(e, replica)) {
-        row->backoff = (struct backoff){0};
+        row->backoff = (struct backoff){};
         return false;
     }
 

@@ -23,10 +23,10 @@ void commit_give_way(struct epaxos *e, struct instance *i, uint32_t ballot) {
  * gets it, and the others ask for what they lack (catchup.c). This is argued, not proved, and only termination depends
  * on it. */
 struct instance *commit_open(struct epaxos *e, uint8_t from, uint8_t driver, struct epaxos_id id, struct effects *fx) {
-    struct instance *i = from == driver ? epaxos_open(e, id) : NULL;
+    struct instance *i = from == driver ? epaxos_open(e, id) : nullptr;
     if (!i || i->status < EPAXOS_COMMITTED) return i;
     commit_send(e, (uint16_t)(1u << from), i, fx);
-    return NULL;
+    return nullptr;
 }
 
 static void refuse(struct epaxos *e, uint8_t to, uint8_t kind, const struct instance *i, struct effects *fx) {
@@ -95,7 +95,7 @@ bool commit_lead(struct epaxos *e, uint64_t token, struct bytes command, struct 
     if (row->high - row->stable >= e->row_size / 2) stability_update(e);
     struct epaxos_id id = {e->c.self, row->high + 1};
     bool is_ready = e->now >= e->unheard_until_ns && !catchup_is_slow(e);
-    struct instance *i = is_ready && may_lead(e, command.size) ? epaxos_open(e, id) : NULL;
+    struct instance *i = is_ready && may_lead(e, command.size) ? epaxos_open(e, id) : nullptr;
     if (!i || !epaxos_keep_command(e, i, command)) return false;
     epaxos_choose_attributes(e, i);
     i->status = EPAXOS_PREACCEPTED;

@@ -152,7 +152,7 @@ static size_t state_size(const struct config *c) {
 
 /* Starts each row at the first instance that is still in the log, as far as the row has room. */
 static void place_rows(struct epaxos *e, const struct durable *d, const struct epaxos_header *h) {
-    uint32_t first[NODES_MAX] = {0}, last[NODES_MAX] = {0};
+    uint32_t first[NODES_MAX] = {}, last[NODES_MAX] = {};
     for (size_t k = 0; k < d->entries_count; k++) {
         struct epaxos_record rec;
         bool decoded = epaxos_record_decode(d->entries[k].payload, e->c.nodes, &rec);
@@ -186,7 +186,7 @@ static void restore(struct epaxos *e, const struct durable *d, const struct epax
 }
 
 static void recover(struct epaxos *e, const struct durable *d, struct effects *fx) {
-    struct epaxos_header h = {0};
+    struct epaxos_header h = {};
     if (d->snapshot_index) {
         bool decoded = epaxos_header_decode(d->snapshot_header, e->c.nodes, &h);
         assert(decoded);
@@ -316,7 +316,7 @@ static const char *check(const void *state) {
     }
     if (e->commands_live > e->commands_used) return "the kept commands are in the used part of their memory";
     if (known != e->applied + e->open.count + e->waiting.count) return "what is known is executed, committed or open";
-    return NULL;
+    return nullptr;
 }
 
 static uint32_t effects_needed(const struct config *c) {
@@ -347,7 +347,7 @@ static const struct protocol_counter counters[] = {
     {"fast_commits_total", "Commands committed here in one round trip since the replica started.", fast_commits},
     {"slow_commits_total", "Commands committed here in more than one round trip since the replica started.",
      slow_commits},
-    {.name = NULL},
+    {.name = nullptr},
 };
 
 static size_t message_bytes_of(const struct entry *e, uint8_t nodes) {

@@ -153,7 +153,7 @@ static void leave(struct epaxos *e, struct search *s) {
 /* Executes the instance and what must come before it, unless some of that is not committed. */
 static void search_from(struct epaxos *e, uint32_t root, struct effects *fx) {
     struct search s = {.fx = fx};
-    struct epaxos_id missing = {0};
+    struct epaxos_id missing = {};
     visit(e, &s, root);
     while (s.frames > 0) {
         struct frame *top = &e->frames[s.frames - 1];

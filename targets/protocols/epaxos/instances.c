@@ -64,7 +64,7 @@ void epaxos_delist(struct epaxos *e, struct list *l, struct instance *i) {
 
 struct instance *epaxos_get(const struct epaxos *e, struct epaxos_id id) {
     const struct row *row = &e->rows[id.replica];
-    return id.number < row->base || id.number > row->high ? NULL : &e->instances[epaxos_slot(e, id)];
+    return id.number < row->base || id.number > row->high ? nullptr : &e->instances[epaxos_slot(e, id)];
 }
 
 /* An instance in a snapshot may be dropped, since lagging replicas and restarts can use the snapshot. But
@@ -92,9 +92,9 @@ static void drop_first(struct epaxos *e, uint8_t replica) {
 
 struct instance *epaxos_open(struct epaxos *e, struct epaxos_id id) {
     struct row *row = &e->rows[id.replica];
-    if (id.number < row->base) return NULL;
+    if (id.number < row->base) return nullptr;
     while (id.number - row->base >= e->row_size) {
-        if (!may_drop(e, id.replica)) return NULL;
+        if (!may_drop(e, id.replica)) return nullptr;
         drop_first(e, id.replica);
     }
     while (row->high < id.number) {
@@ -113,7 +113,7 @@ struct instance *epaxos_open(struct epaxos *e, struct epaxos_id id) {
 
 struct bytes epaxos_command(const struct epaxos *e, const struct instance *i) {
     assert(!i->has_command || i->command_offset + i->command_size <= e->commands_used);
-    return i->has_command ? bytes_of(e->commands + i->command_offset, i->command_size) : bytes_of(NULL, 0);
+    return i->has_command ? bytes_of(e->commands + i->command_offset, i->command_size) : bytes_of(nullptr, 0);
 }
 
 bool epaxos_has_room(const struct epaxos *e, size_t size) {

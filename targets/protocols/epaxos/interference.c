@@ -55,7 +55,7 @@ bool epaxos_interfere(const struct epaxos *e, const struct instance *a, const st
 static struct epaxos_attributes bounds_of(const struct epaxos *e, const struct instance *i) {
     struct footprint made[FOOTPRINT_MAX];
     const struct footprint *keys = keys_of(e, i, made);
-    struct epaxos_attributes bounds = {0};
+    struct epaxos_attributes bounds = {};
     for (uint32_t k = 0; k < i->keys_count; k++) {
         const struct touched *t = bucket_of(e, keys[k].key);
         for (uint8_t r = 0; r < e->c.nodes; r++)

@@ -170,7 +170,7 @@ static struct verdict *verdict_on(struct epaxos_observed *p, struct epaxos_id id
     struct row *row = &p->rows[id.replica];
     while (row->count <= id.number) {
         ARRAY_ROOM(row->verdicts, row->count, row->capacity);
-        row->verdicts[row->count++] = (struct verdict){0};
+        row->verdicts[row->count++] = (struct verdict){};
     }
     return &row->verdicts[id.number];
 }
@@ -224,7 +224,7 @@ static uint32_t number_of_key(struct observer *o, uint64_t hash) {
     if (fresh) {
         ARRAY_ROOM(p->seen, p->seen_count, p->seen_capacity);
         struct key_seen *seen = &p->seen[p->seen_count++];
-        *seen = (struct key_seen){0};
+        *seen = (struct key_seen){};
         for (uint32_t q = 0; q < o->nodes; q++) seen->written_by[q] = 1;
         *number = p->seen_count;
     }
@@ -336,7 +336,7 @@ static void forget_execution(struct observer *o, uint8_t node, bool whole) {
 /* A boot must find the durable state of the instances that are still in its log. */
 static void boot(struct observer *o, uint8_t node, const struct durable *d) {
     struct epaxos_observed *p = observed(o);
-    struct map64 found = {0};
+    struct map64 found = {};
     struct epaxos_record r;
     bool fresh;
     forget_execution(o, node, d->snapshot_index == 0);
@@ -351,7 +351,7 @@ static void boot(struct observer *o, uint8_t node, const struct durable *d) {
     }
     for (size_t i = 0; i < d->entries_count && epaxos_record_decode(d->entries[i].payload, (uint8_t)o->nodes, &r);
          i++) {
-        struct record_write w = record_write(o, &r, 0, NULL);
+        struct record_write w = record_write(o, &r, 0, nullptr);
         bool is_last = *map64_get(&found, epaxos_name(r.id)) == i;
         if (is_last && !covers(&w.stored, &known_of(p, r.id)->disk[node]))
             invariant_broken(o, "recovery", "n%u forgot what was durable of instance %u.%u", node + 1u,
@@ -537,7 +537,7 @@ static void on_append(struct observer *o, uint8_t node, const struct effect *e) 
     bool committed = r.status >= EPAXOS_COMMITTED, fast = committed && r.fast && r.id.replica == node;
     struct writes *w = &observed(o)->writes[node];
     QUEUE_ROOM(w->items, w->first, w->count, w->capacity);
-    w->items[w->count++] = record_write(o, &r, e->written, fast ? copy_of(&r) : NULL);
+    w->items[w->count++] = record_write(o, &r, e->written, fast ? copy_of(&r) : nullptr);
     if (!committed || fast) return;
     check_slow_quorum(o, node, &w->items[w->count - 1]);
     on_commit(o, node, &r, w->items[w->count - 1].value);

@@ -66,7 +66,7 @@ static uint8_t nodes_of(struct bytes message) {
 }
 
 bool epaxos_message_lay_out(struct bytes b, uint8_t nodes, struct message_layout *out) {
-    struct epaxos_message m = {0};
+    struct epaxos_message m = {};
     struct codec c = layout_reader(b, out);
     code_message(&c, &m, nodes);
     return epaxos_message_decode(b, nodes, &m);

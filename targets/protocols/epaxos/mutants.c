@@ -49,5 +49,5 @@ const struct mutant epaxos_mutants[] = {
     {"epaxos/repeats-payloads", "E25", "anything",
      "repeats proposals and commits after a timeout, although the first copy is still on its way", "harrow 0.4.0",
      .client_visible = true, .rules = BROKEN(repeats_payloads)},
-    {.id = NULL},
+    {.id = nullptr},
 };

@@ -72,7 +72,7 @@ static bool is_payload(uint8_t kind) {
 void outbox_on_message(struct epaxos *e, uint8_t from, const struct epaxos_message *m) {
     bool is_answer =
         m->kind == EPAXOS_PREACCEPT_REPLY || m->kind == EPAXOS_ACCEPT_REPLY || m->kind == EPAXOS_PREPARE_REPLY;
-    const struct instance *i = is_answer && !m->refused ? epaxos_get(e, m->id) : NULL;
+    const struct instance *i = is_answer && !m->refused ? epaxos_get(e, m->id) : nullptr;
     if (i) repeats_on_answer(&e->repeats, &i->sending, name_of((uint8_t)(m->kind - 1), m), from);
     if (m->kind == EPAXOS_PONG) repeats_on_pong(&e->repeats, from, m->offset);
 }

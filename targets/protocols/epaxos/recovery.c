@@ -130,7 +130,7 @@ static void try_preaccept(struct epaxos *e, struct instance *i, struct effects *
     p->quorum = p->replies;
     p->replies = 0;
     p->at = p->original;
-    struct epaxos_message own = {0};
+    struct epaxos_message own = {};
     note_try(e, i, &p->at, fx);
     epaxos_conflicts(e, i, p->at.deps, &own);
     merge_try(p, e->c.self, &own);

@@ -107,7 +107,7 @@ static struct instance_seen *instance_of(struct recoveries *s, struct epaxos_id 
     struct instances *row = &s->rows[id.replica];
     while (row->count <= id.number) {
         ARRAY_ROOM(row->items, row->count, row->capacity);
-        row->items[row->count++] = (struct instance_seen){0};
+        row->items[row->count++] = (struct instance_seen){};
     }
     return &row->items[id.number];
 }
@@ -351,14 +351,14 @@ static const char *find_wrong_vote(struct recoveries *s, const struct observer *
         return m->data.size ? "another command than the leader's" : "no command, although it has voted for one";
     if (m->status == EPAXOS_PREACCEPTED && m->original != has_leader_attributes(s, o, i, &m->at))
         return m->original ? "changed attributes as the leader's" : "the leader's attributes as changed";
-    return NULL;
+    return nullptr;
 }
 
 /* Returns an instance that the answer should have reported; its number is 0 if there is none. Any conflict keeps the
  * recovery from proposing the command, so one flag covers them all. */
 static struct epaxos_id find_omission(const struct observer *o, const struct conflicts *c,
                                       const struct epaxos_message *m) {
-    if (m->conflict) return (struct epaxos_id){0};
+    if (m->conflict) return (struct epaxos_id){};
     for (uint8_t q = 0; q < o->nodes; q++)
         if (c->forgotten[q] > (m->at.has_weak ? m->at.weak[q] : 0)) return (struct epaxos_id){q, c->forgotten[q]};
     return c->conflict;
@@ -375,7 +375,7 @@ static const char *find_wrong_claim(const struct observer *o, const struct confl
     if (!m->executed && c->executed) return "no execution, although a weak dependency shows one";
     for (uint8_t q = 0; m->at.has_weak && !m->conflict && q < o->nodes; q++)
         if (m->at.weak[q] > c->known[q]) return "a weak dependency on an instance that it does not know";
-    return NULL;
+    return nullptr;
 }
 
 /* The question may have come more than once, so the answer must fit one of its arrivals since the replica's start. A
@@ -383,7 +383,7 @@ static const char *find_wrong_claim(const struct observer *o, const struct confl
  * crash. */
 static void check_conflicts(struct recoveries *s, struct observer *o, uint8_t node, const struct epaxos_message *m) {
     recoveries_observe_input(s, o, node); /* an answer that needs no sync leaves before the step ends */
-    struct epaxos_id omitted = {0};
+    struct epaxos_id omitted = {};
     const char *claim = "its conflicts without being asked";
     for (uint32_t at = instance_of(s, m->id)->last_try; at; at = s->tries[at - 1].before) {
         const struct conflicts *c = &s->tries[at - 1];

@@ -30,7 +30,7 @@ static uint64_t next_ballot(const struct multipaxos *p) {
 static bool propose_again(struct multipaxos *p, uint64_t number, struct effects *fx) {
     const struct slot *slot = slots_get(&p->slots, number);
     uint8_t kind = ENTRY_NOOP;
-    struct bytes value = {0};
+    struct bytes value = {};
     bool found = slot && slot->found_for == p->promised && slot->found_place;
     if (found)
         value = slots_value(&p->slots, slot->found_place, &kind);
@@ -41,7 +41,7 @@ static bool propose_again(struct multipaxos *p, uint64_t number, struct effects 
     sometimes(fx, !found && !(slot && slot->ballot) && number < p->found_top, "a new leader filled a gap");
     p->pending_bytes += value.size;
     if (kind == ENTRY_CONFIGURATION) p->stop = p->found_top = number; /* later slots belong to other voters */
-    if (slot && slot->ballot && !found) return slots_accept(&p->slots, number, p->promised, kind, value, fx) != NULL;
+    if (slot && slot->ballot && !found) return slots_accept(&p->slots, number, p->promised, kind, value, fx) != nullptr;
     return mp_accept(p, number, p->promised, kind, value, fx);
 }
 
@@ -223,7 +223,7 @@ static struct slot *note_found(struct multipaxos *p, const struct multipaxos_ent
         slot->found_place = slot->place;
         return slot;
     }
-    if (slots_used(&p->slots) > SLOTS_RESERVED_FROM) return NULL;
+    if (slots_used(&p->slots) > SLOTS_RESERVED_FROM) return nullptr;
     return slots_record(&p->slots, &(struct slot_record){e->slot, e->ballot, RECORD_FOUND, e->kind, e->value}, fx);
 }
 

@@ -62,7 +62,7 @@ void mp_adopt(struct multipaxos *p, const struct entry *e, struct effects *fx) {
 /* A transfer may go on with another leader's chunks, so all snapshots of one slot must have the same bytes. Hence the
  * header leaves out the founders, whom a node that has joined does not know. */
 struct bytes mp_snapshot_header(const struct multipaxos *p, struct effects *fx) {
-    if (!p->members_slot) return bytes_of(NULL, 0);
+    if (!p->members_slot) return bytes_of(nullptr, 0);
     struct writer w = effects_scratch(fx);
     write_u64(&w, p->members_slot);
     members_write(&w, &p->members);

@@ -91,7 +91,7 @@ static void describe_configurations(const struct multipaxos_message *m, struct t
 }
 
 bool multipaxos_message_lay_out(struct bytes b, uint8_t nodes, struct message_layout *out) {
-    struct multipaxos_message m = {0};
+    struct multipaxos_message m = {};
     struct codec c = layout_reader(b, out);
     code(&c, &m);
     return multipaxos_decode(b, &m);

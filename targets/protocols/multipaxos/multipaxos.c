@@ -106,7 +106,7 @@ void mp_apply(struct multipaxos *p, struct effects *fx) {
 
 struct slot *mp_propose(struct multipaxos *p, uint8_t kind, struct bytes value, struct effects *fx) {
     struct slot *slot = slots_accept(&p->slots, p->slots.top + 1, p->promised, kind, value, fx);
-    if (!slot) return NULL;
+    if (!slot) return nullptr;
     p->pending_bytes += value.size;
     EACH_PLACE(to, p->lead.peers) mp_send_accept(p, (uint8_t)to, false, fx);
     return slot;
@@ -124,7 +124,7 @@ static void on_propose(struct multipaxos *p, uint64_t token, struct bytes comman
         effect_respond(token, STATUS_NOT_LEADER, p->leader, fx);
         return;
     }
-    struct slot *slot = may_propose(p, command.size) ? mp_propose(p, ENTRY_COMMAND, command, fx) : NULL;
+    struct slot *slot = may_propose(p, command.size) ? mp_propose(p, ENTRY_COMMAND, command, fx) : nullptr;
     if (slot)
         slot->token = token;
     else
@@ -283,7 +283,7 @@ static const char *check(const void *state) {
     if (slots_accepted_at(&p->slots, p->slots.top) > p->promised) return "promised >= accepted";
     if (p->members_slot > p->applied) return "configuration <= applied";
     if (p->held_durable > p->held && p->held_durable > p->commit) return "durable <= held";
-    return NULL;
+    return nullptr;
 }
 
 static uint32_t effects_needed(const struct config *c) {

@@ -43,5 +43,5 @@ const struct mutant multipaxos_mutants[] = {
     {"multipaxos/handover-ends-any-lease", "P31", "anything",
      "lets a late handover override the lease of a later leader", "harrow 0.3.0",
      .rules = BROKEN(handover_ends_any_lease)},
-    {.id = NULL},
+    {.id = nullptr},
 };

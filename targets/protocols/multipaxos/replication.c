@@ -24,7 +24,7 @@ static bool value_to_send(const struct multipaxos *p, uint64_t number, const str
 static uint32_t pack_entries(const struct multipaxos *p, uint64_t next, struct writer *w, const struct effects *fx) {
     uint32_t count = 0;
     for (uint64_t n = next; n <= p->slots.top; n++, count++) {
-        struct multipaxos_entry e = {0};
+        struct multipaxos_entry e = {};
         if (!value_to_send(p, n, fx, &e)) break;
         size_t before = w->size;
         multipaxos_entry_write(w, MULTIPAXOS_ACCEPT, &e);

@@ -104,7 +104,7 @@ void mp_on_snapshot(struct multipaxos *p, uint8_t from, const struct multipaxos_
 void mp_on_installed(struct multipaxos *p, uint64_t index, struct bytes header, struct effects *fx) {
     assert(p->installing && index > p->applied);
     p->installing = false;
-    p->receiver = (struct receiver){0};
+    p->receiver = (struct receiver){};
     uint64_t members_slot = p->members_slot;
     if (!PLANTED_BUG(p, ignores_snapshot_members)) mp_restore_members(p, index, header, fx);
     sometimes_in_change(fx, p->members_slot != members_slot, "a snapshot brought other members");

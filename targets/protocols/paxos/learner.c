@@ -13,7 +13,7 @@ static bool record(struct paxos *p, uint8_t kind, struct bytes value, struct eff
     const struct slot *slot = slots_get(&p->slots, number);
     uint8_t accepted_kind = ENTRY_NOOP;
     struct bytes accepted =
-        slot && slot->ballot ? slots_value(&p->slots, slot->place, &accepted_kind) : (struct bytes){0};
+        slot && slot->ballot ? slots_value(&p->slots, slot->place, &accepted_kind) : (struct bytes){};
     bool same = slot && slot->ballot && accepted_kind == kind && bytes_equal(accepted, value);
     struct slot_record chosen = {number, BALLOT_CHOSEN, RECORD_CHOSEN, kind, value};
     if (!same && !slots_record(&p->slots, &chosen, fx)) return false;
@@ -180,7 +180,7 @@ void px_on_snapshot(struct paxos *p, uint8_t from, const struct paxos_message *m
 void px_on_installed(struct paxos *p, uint64_t index, struct effects *fx) {
     assert(p->installing && index > p->applied);
     p->installing = false;
-    p->receiver = (struct receiver){0};
+    p->receiver = (struct receiver){};
     px_skip_batches(p, index, fx);
     slots_on_snapshot(&p->slots, index);
     p->slots.compacted_at = p->slots.log.last;

@@ -68,7 +68,7 @@ bool paxos_decode(struct bytes b, struct paxos_message *m) {
 }
 
 bool paxos_message_lay_out(struct bytes b, uint8_t nodes, struct message_layout *out) {
-    struct paxos_message m = {0};
+    struct paxos_message m = {};
     struct codec c = layout_reader(b, out);
     code(&c, &m);
     return paxos_decode(b, &m);

@@ -32,5 +32,5 @@ const struct mutant paxos_mutants[] = {
     {"paxos/fixed-deadlines", "P20", "anything",
      "gives up a ballot after an election timeout, however long its phases take", "harrow 0.5.0",
      .client_visible = true, .rules = BROKEN(fixes_deadlines)},
-    {.id = NULL},
+    {.id = nullptr},
 };

@@ -168,7 +168,7 @@ static const char *check(const void *state) {
     if (broken) return broken;
     if (p->proposer >= PROPOSER_PREPARING && p->slot != p->commit + 1) return "proposes in the first slot not chosen";
     if (p->queue.batch_count > p->queue.count) return "batch <= queue";
-    return NULL;
+    return nullptr;
 }
 
 static uint32_t effects_needed(const struct config *c) {

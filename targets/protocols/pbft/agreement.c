@@ -50,8 +50,8 @@ static bool obtain(struct pbft *p, struct pbft_slot *s, uint64_t digest, const s
     if (!digest) return false;
     if (pbft_log_version(s, digest)) return true;
     bool is_here = m && m->digest == digest && pbft_has_batch(m->kind);
-    if (is_here || digest == pbft_digest(bytes_of(NULL, 0))) {
-        pbft_log_store(p, s, digest, is_here ? m->data : bytes_of(NULL, 0), fx);
+    if (is_here || digest == pbft_digest(bytes_of(nullptr, 0))) {
+        pbft_log_store(p, s, digest, is_here ? m->data : bytes_of(nullptr, 0), fx);
         return true;
     }
 
@@ -97,7 +97,7 @@ void pbft_advance(struct pbft *p, uint64_t first, uint64_t last, struct effects 
     if (first <= p->meta.low) first = p->meta.low + 1;
     for (uint64_t n = first; n <= last && n <= p->meta.low + p->window; n++) {
         struct pbft_slot *s = pbft_log_find(p, n);
-        if (s) advance(p, s, NULL, fx);
+        if (s) advance(p, s, nullptr, fx);
     }
 }
 
@@ -118,7 +118,7 @@ void pbft_propose(struct pbft *p, struct effects *fx) {
         struct pbft_slot *s = pbft_log_slot(p, ++p->assigned);
         s->proposed = pbft_digest(batch);
         pbft_log_store(p, s, s->proposed, batch, fx);
-        advance(p, s, NULL, fx);
+        advance(p, s, nullptr, fx);
     }
 }
 
@@ -145,7 +145,7 @@ static void on_pre_prepare(struct pbft *p, struct pbft_slot *s, const struct pbf
  * all replicas for a missing batch, so it waits for none in particular. */
 void pbft_agreement_on_message(struct pbft *p, uint8_t from, const struct pbft_message *m, struct effects *fx) {
     bool is_vote = m->kind != PBFT_EXECUTED && m->kind != PBFT_BATCH;
-    struct pbft_slot *s = is_vote && m->view != p->meta.view ? NULL : pbft_log_slot(p, m->sequence);
+    struct pbft_slot *s = is_vote && m->view != p->meta.view ? nullptr : pbft_log_slot(p, m->sequence);
     if (!s) return;
     if (m->kind == PBFT_PRE_PREPARE) on_pre_prepare(p, s, m, fx);
     if (m->kind == PBFT_PRE_PREPARE || m->kind == PBFT_PREPARE) s->prepares.of[from] = m->digest;

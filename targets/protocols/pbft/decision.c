@@ -86,7 +86,7 @@ static void find_claims(const struct pbft *p, uint32_t senders, uint64_t n, stru
 }
 
 uint64_t pbft_decide_one(const struct pbft *p, uint32_t senders, uint64_t sequence) {
-    struct claims of[NODES_MAX] = {0};
+    struct claims of[NODES_MAX] = {};
     uint64_t digest;
     find_claims(p, senders, sequence, of);
     choose_batch(p, senders, of, &digest);
@@ -96,7 +96,7 @@ uint64_t pbft_decide_one(const struct pbft *p, uint32_t senders, uint64_t sequen
 /* The null requests after the last choice by A are left out: nothing can have committed there, so those sequence
  * numbers are free for new batches. */
 bool pbft_decide(const struct pbft *p, uint32_t senders, struct decision *out) {
-    struct claims of[NODES_MAX] = {0};
+    struct claims of[NODES_MAX] = {};
     if (!choose_checkpoint(p, senders, &out->checkpoint)) return false;
     out->top = out->checkpoint;
 
@@ -104,7 +104,7 @@ bool pbft_decide(const struct pbft *p, uint32_t senders, struct decision *out) {
         find_claims(p, senders, n, of);
         if (!choose_batch(p, senders, of, &digest)) return false;
         if (digest) out->top = n;
-        out->digests[n - out->checkpoint - 1] = digest ? digest : pbft_digest(bytes_of(NULL, 0));
+        out->digests[n - out->checkpoint - 1] = digest ? digest : pbft_digest(bytes_of(nullptr, 0));
     }
     return true;
 }

@@ -250,7 +250,7 @@ static void check_report(struct observer *o, uint8_t node, struct bytes data) {
     node_of(o, node)->report_digest = pbft_digest(data);
 
     struct pbft_report r;
-    uint64_t reported[PBFT_WINDOW_MAX] = {0};
+    uint64_t reported[PBFT_WINDOW_MAX] = {};
     memcpy(&r, data.data, data.size);
     node_of(o, node)->reported_view = r.view;
     for (const struct pbft_claim *c = r.claims; c < r.claims + r.count; c++) {
@@ -335,7 +335,7 @@ static struct statement statement(struct bytes message, uint8_t to) {
     struct pbft_message m;
     if (!pbft_message_decode(message, &m) ||
         (m.kind != PBFT_PRE_PREPARE && m.kind != PBFT_PREPARE && m.kind != PBFT_COMMIT))
-        return (struct statement){0};
+        return (struct statement){};
     return (struct statement){hash_mix(hash_mix(hash_u64(m.view), m.kind), m.sequence), m.digest};
 }
 
@@ -351,7 +351,7 @@ static void clear(struct pbft_observed *all) {
     map64_free(&all->facts);
     free(all->outcomes);
     for (size_t i = 0; i < NODES_MAX; i++) free(all->node[i].unsynced);
-    *all = (struct pbft_observed){0};
+    *all = (struct pbft_observed){};
 }
 
 static void destroy(void *state) {

@@ -74,7 +74,7 @@ bool pbft_message_decode(struct bytes b, struct pbft_message *m) {
 }
 
 bool pbft_message_lay_out(struct bytes b, uint8_t nodes, struct message_layout *out) {
-    struct pbft_message m = {0};
+    struct pbft_message m = {};
     struct codec c = layout_reader(b, out);
     code(&c, &m);
     return pbft_message_decode(b, &m);

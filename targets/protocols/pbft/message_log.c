@@ -6,11 +6,11 @@
 
 struct pbft_slot *pbft_log_find(const struct pbft *p, uint64_t sequence) {
     struct pbft_slot *s = &p->slots[sequence % p->window];
-    return sequence && s->sequence == sequence ? s : NULL;
+    return sequence && s->sequence == sequence ? s : nullptr;
 }
 
 struct pbft_slot *pbft_log_slot(struct pbft *p, uint64_t sequence) {
-    if (sequence <= p->meta.low || sequence > p->meta.low + p->window) return NULL;
+    if (sequence <= p->meta.low || sequence > p->meta.low + p->window) return nullptr;
     struct pbft_slot *s = &p->slots[sequence % p->window];
     if (s->sequence != sequence) *s = (struct pbft_slot){.sequence = sequence};
     return s;
@@ -19,7 +19,7 @@ struct pbft_slot *pbft_log_slot(struct pbft *p, uint64_t sequence) {
 struct version *pbft_log_version(struct pbft_slot *s, uint64_t digest) {
     for (struct version *v = s->versions; digest && v < s->versions + PBFT_VERSIONS; v++)
         if (v->digest == digest) return v;
-    return NULL;
+    return nullptr;
 }
 
 /* The first versions of all slots are adjacent, so the memory of the others is rarely touched. */
@@ -43,7 +43,7 @@ CODEC code_record(struct codec *c, struct pbft_record *r) {
 
 bool pbft_record_decode(struct bytes payload, struct pbft_record *out) {
     struct codec c = codec_reader(payload);
-    *out = (struct pbft_record){0};
+    *out = (struct pbft_record){};
     code_record(&c, out);
     return codec_read_all(&c) && out->type <= PBFT_COMMITTED && out->version < PBFT_VERSIONS;
 }
@@ -91,7 +91,7 @@ static void write_record(struct pbft *p, struct pbft_slot *s, struct pbft_record
  * nor committed here. That is safe, because a smaller Q only makes condition A2 harder to meet (decision.c). */
 void pbft_log_store(struct pbft *p, struct pbft_slot *s, uint64_t digest, struct bytes batch, struct effects *fx) {
     if (pbft_log_version(s, digest)) return;
-    struct version *oldest = NULL;
+    struct version *oldest = nullptr;
     for (struct version *v = s->versions; v < s->versions + PBFT_VERSIONS; v++) {
         if (v->digest && (v->prepared || v->digest == s->committed || v->digest == s->accepted)) continue;
         if (!oldest || v->pre_prepared < oldest->pre_prepared) oldest = v;

@@ -191,7 +191,7 @@ static void visit(const void *state, const struct visitor *to) {
 static const char *check(const void *state) {
     const struct pbft *p = state;
     if (p->meta.low > p->meta.checkpoints.latest) return "low water mark <= last checkpoint";
-    return p->meta.checkpoints.latest > p->executed ? "last checkpoint <= executed" : NULL;
+    return p->meta.checkpoints.latest > p->executed ? "last checkpoint <= executed" : nullptr;
 }
 
 /* The largest step starts a view. For each slot, it writes four records, sends three messages to all and three again.

@@ -39,16 +39,16 @@ static struct waiting_request *find(const struct request_queue *q, struct bytes 
     uint64_t digest = pbft_digest(command);
     for (uint64_t i = q->buckets[digest / 2 % REQUEST_BUCKETS]; i >= q->log.first; i = request_at(q, i)->previous)
         if (request_at(q, i)->digest == digest) return request_at(q, i);
-    return NULL;
+    return nullptr;
 }
 
 static struct refused_request *find_refused(struct request_queue *q, struct bytes command) {
-    if (!q->has_refused) return NULL;
+    if (!q->has_refused) return nullptr;
     uint64_t digest = pbft_digest(command);
     struct refused_request *bucket = q->refused[digest / 2 % REFUSED_BUCKETS];
     for (struct refused_request *r = bucket; r < bucket + REFUSED_WAYS; r++)
         if (r->digest == digest) return r;
-    return NULL;
+    return nullptr;
 }
 
 /* Under overload, each replica admits other requests. A backup must still accept those of the primary, so it remembers
@@ -138,7 +138,7 @@ static bool make_room(struct pbft *p, struct effects *fx) {
 static struct waiting_request *append(struct pbft *p, struct bytes command, struct effects *fx) {
     struct request_queue *q = &p->requests;
     while (!log_append(&q->log, 0, ENTRY_COMMAND, 0, command))
-        if (!make_room(p, fx)) return NULL;
+        if (!make_room(p, fx)) return nullptr;
     uint64_t digest = pbft_digest(command), *bucket = &q->buckets[digest / 2 % REQUEST_BUCKETS];
     struct waiting_request *r = request_at(q, q->log.last);
     *r = (struct waiting_request){digest, .previous = *bucket, .since_ns = p->now, .relayed_ns = p->now,
@@ -154,9 +154,9 @@ static struct waiting_request *append(struct pbft *p, struct bytes command, stru
 static struct waiting_request *append_to_share(struct pbft *p, uint8_t from, struct bytes command, struct effects *fx) {
     const struct limits *l = &p->c.limits;
     uint32_t *share = &p->requests.shares[from], cost_min = l->log_bytes_max / l->log_entries_max;
-    if (*share >= l->log_bytes_max / 4 / (p->weak > 1 ? p->weak - 1 : 1)) return NULL;
+    if (*share >= l->log_bytes_max / 4 / (p->weak > 1 ? p->weak - 1 : 1)) return nullptr;
     struct waiting_request *r = append(p, command, fx);
-    if (!r) return NULL;
+    if (!r) return nullptr;
     r->sender = from;
     r->cost = command.size > cost_min ? (uint32_t)command.size : cost_min;
     *share += r->cost;
@@ -168,7 +168,7 @@ static struct waiting_request *take(struct pbft *p, uint8_t from, struct bytes c
     struct waiting_request *r = find(&p->requests, command);
     bool is_new = !r;
     if (is_new) r = is_own ? append(p, command, fx) : append_to_share(p, from, command, fx);
-    if (!r) return NULL;
+    if (!r) return nullptr;
     if (is_own) leave_share(&p->requests, r);
 
     if (is_own && r->is_carried_over) {
@@ -188,7 +188,7 @@ static void relay(struct pbft *p, uint32_t to, const struct writer *batch, struc
 }
 
 void pbft_requests_on_propose(struct pbft *p, uint64_t token, struct bytes command, struct effects *fx) {
-    struct waiting_request *r = token ? take(p, p->c.self, command, fx) : NULL;
+    struct waiting_request *r = token ? take(p, p->c.self, command, fx) : nullptr;
     if (!r) {
         if (effect_of_copy(p, command, fx) == COPY_ACTS_AGAIN) note_refused(&p->requests, command);
         if (token) effect_respond(token, STATUS_BUSY, p->c.self, fx);
@@ -227,7 +227,7 @@ struct bytes pbft_requests_next_batch(struct pbft *p, struct effects *fx) {
     if (q->next < q->log.first) q->next = q->log.first;
     for (uint32_t count = 0; q->next <= q->log.last; q->next++)
         if (is_unordered(p, request_at(q, q->next)) && !pack(p, q->next, &batch, &count)) break;
-    if (!batch.size) return bytes_of(NULL, 0);
+    if (!batch.size) return bytes_of(nullptr, 0);
     p->last_batch_was_large = q->next <= q->log.last || 2 * batch.size > p->c.limits.entry_bytes_max;
     return effects_keep(&batch, fx);
 }
@@ -337,7 +337,7 @@ void pbft_requests_on_ordered(struct pbft *p, struct bytes batch) {
 uint64_t pbft_requests_on_executed(struct pbft *p, struct bytes command) {
     struct waiting_request *r = find(&p->requests, command);
     struct refused_request *refused = find_refused(&p->requests, command);
-    if (refused) *refused = (struct refused_request){0};
+    if (refused) *refused = (struct refused_request){};
     return r ? end_request(&p->requests, r) : 0;
 }
 
@@ -345,5 +345,5 @@ const struct waiting_request *pbft_requests_oldest(const struct pbft *p) {
     const struct request_queue *q = &p->requests;
     for (uint64_t i = q->log.first; i <= q->log.last; i++)
         if (is_ready(p, request_at(q, i))) return request_at(q, i);
-    return NULL;
+    return nullptr;
 }

@@ -92,7 +92,7 @@ void pbft_status_on_message(struct pbft *p, uint8_t from, const struct pbft_mess
     peer->view = m->view;
     peer->status = m->status;
     peer->status_ns = p->now;
-    peer->holdings = (struct pbft_holdings){0};
+    peer->holdings = (struct pbft_holdings){};
     memcpy(&peer->holdings, m->data.data, m->data.size);
     pbft_checkpoint_stabilize(p, fx);
     pbft_follow_peers(p, fx);

@@ -42,7 +42,7 @@ static void send_digests(struct pbft *p, uint32_t to, uint8_t kind, const struct
 }
 
 static void acknowledge(struct pbft *p, uint8_t to, struct effects *fx) {
-    struct votes acks = {0};
+    struct votes acks = {};
     for (uint8_t i = 0; i < p->c.nodes; i++)
         if (p->peers[i].is_first_hand) acks.of[i] = report_digest(p, i);
     send_digests(p, 1u << to, PBFT_VIEW_CHANGE_ACK, &acks, fx);
@@ -157,13 +157,13 @@ void pbft_view_change_begin(struct pbft *p, uint64_t view, struct effects *fx) {
     sometimes(fx, !p->meta.active, "a view was given up before it had started");
     p->meta.view = view;
     p->meta.active = p->has_new_view = false;
-    p->new_view = (struct votes){0};
+    p->new_view = (struct votes){};
     p->view_checkpoint = 0;
     renew_reports(p);
     pbft_requests_on_view_change(p);
     for (struct pbft_slot *s = p->slots; s < p->slots + p->window; s++) {
         s->proposed = s->accepted = s->fetch_ns = 0;
-        if (!PLANTED_BUG(p, keeps_old_votes)) s->prepares = s->commits = (struct votes){0};
+        if (!PLANTED_BUG(p, keeps_old_votes)) s->prepares = s->commits = (struct votes){};
     }
     pbft_write_meta(p, fx);
     pbft_suspicion_reset(p);

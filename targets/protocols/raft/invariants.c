@@ -214,7 +214,7 @@ static void crash(struct observer *o, uint8_t node) {
 }
 
 static void boot(struct observer *o, uint8_t node, const struct durable *d) {
-    struct seen_meta meta = {0};
+    struct seen_meta meta = {};
     log_read_vote(d->meta, &meta.term, &meta.vote);
     logs_observe_boot(o, node, d, meta);
 }
@@ -372,12 +372,12 @@ static struct meaning meaning(struct bytes message) {
 static struct statement statement(struct bytes message, uint8_t to) {
     struct raft_message m;
     struct entry first;
-    if (!raft_message_parse(message, &m)) return (struct statement){0};
+    if (!raft_message_parse(message, &m)) return (struct statement){};
     uint64_t subject = hash_mix(hash_u64(m.term), m.kind);
     if (m.kind == RAFT_VOTE_REPLY && m.success && !m.pre_vote) return (struct statement){subject, to, m.term};
     if (m.kind != RAFT_APPEND_REQUEST || !m.data.size ||
         !batch_next(&(struct reader){.data = m.data.data, .size = m.data.size}, &first))
-        return (struct statement){0};
+        return (struct statement){};
     return (struct statement){hash_mix(subject, m.index), hash_bytes(first.payload, first.term), m.term};
 }
 

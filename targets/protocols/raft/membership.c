@@ -62,7 +62,7 @@ void membership_on_apply(struct raft *r, uint64_t index, struct effects *fx) {
 
 void membership_search_log(struct raft *r) {
     r->latest = r->as_applied;
-    r->previous = (struct members){0};
+    r->previous = (struct members){};
     for (uint64_t i = r->log.applied + 1; i <= r->log.last; i++)
         if (log_item(&r->log, i)->kind == ENTRY_CONFIGURATION) membership_on_append(r, i);
 }
@@ -73,7 +73,7 @@ struct bytes membership_header(const struct raft *r, struct effects *fx) {
         PLANTED_BUG(r, snapshots_latest_configuration) ? &r->latest : &r->as_applied;
     sometimes_in_change(fx, r->latest.index > r->log.applied,
                         "a snapshot was taken while a configuration was uncommitted");
-    if (saved->index == 0) return bytes_of(NULL, 0);
+    if (saved->index == 0) return bytes_of(nullptr, 0);
     struct writer w = effects_scratch(fx);
     write_u64(&w, saved->index);
     members_write(&w, &saved->members);

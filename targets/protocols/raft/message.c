@@ -51,7 +51,7 @@ static void describe_configurations(struct text *t, struct bytes entries) {
 }
 
 bool raft_message_lay_out(struct bytes b, uint8_t nodes, struct message_layout *out) {
-    struct raft_message m = {0};
+    struct raft_message m = {};
     struct codec c = layout_reader(b, out);
     code(&c, &m);
     return raft_message_decode(b, &m);

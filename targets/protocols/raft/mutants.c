@@ -122,5 +122,5 @@ const struct mutant raft_mutants[] = {
     {"raft/chunk-every-heartbeat", "R65", "anything",
      "repeats an unanswered snapshot chunk at every heartbeat, which fills a slow link", "harrow 0.3.0",
      .rules = BROKEN(repeats_chunks)},
-    {.id = NULL},
+    {.id = nullptr},
 };

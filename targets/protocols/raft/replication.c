@@ -53,7 +53,7 @@ void replication_start(struct raft *r, struct effects *fx) {
     membership_begin_leading(r);
     /* Append a no-op, so that the entries of earlier terms can commit (5.4.2; thesis 6.4, step 1). If even that does
      * not fit, step down. */
-    if (!raft_append(r, r->term, ENTRY_NOOP, 0, bytes_of(NULL, 0), fx)) {
+    if (!raft_append(r, r->term, ENTRY_NOOP, 0, bytes_of(nullptr, 0), fx)) {
         raft_become_follower(r, r->term, NODE_NONE, fx);
         return;
     }

@@ -42,7 +42,7 @@ bool vr_message_decode(struct bytes b, struct vr_message *m) {
 }
 
 bool vr_message_lay_out(struct bytes b, uint8_t nodes, struct message_layout *out) {
-    struct vr_message m = {0};
+    struct vr_message m = {};
     struct codec c = layout_reader(b, out);
     code(&c, &m);
     return vr_message_decode(b, &m);

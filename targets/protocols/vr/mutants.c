@@ -21,5 +21,5 @@ const struct mutant vr_mutants[] = {
      "Liskov and Cowling 2012, section 4.3", .rules = BROKEN(answers_during_view_change), .settings = "disk=none"},
     {"vr/small-view-change-quorum", "V5", "leader-isolation", "starts a view with the logs of f replicas, not f + 1",
      "Liskov and Cowling 2012, section 4.2", .client_visible = true, .rules = BROKEN(small_quorum)},
-    {.id = NULL},
+    {.id = nullptr},
 };

@@ -39,7 +39,7 @@ static void serve_reads(struct vr *v, struct effects *fx) {
  * crash at any point. */
 void vr_normal_start(struct vr *v, struct effects *fx) {
     v->prepared = v->log.last;
-    if (!log_write(&v->log, v->view, ENTRY_NOOP, 0, bytes_of(NULL, 0), fx)) {
+    if (!log_write(&v->log, v->view, ENTRY_NOOP, 0, bytes_of(nullptr, 0), fx)) {
         vr_view_change_suspect(v, NODE_NONE, fx);
         return;
     }

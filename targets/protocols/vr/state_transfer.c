@@ -11,7 +11,7 @@ enum { BURST_MAX = 16 }; /* the most NEW_STATE messages in one answer */
 void vr_transfer_from(struct vr *v, uint8_t source) {
     if (source == v->transfer.source) return;
     v->transfer = (struct transfer){.source = source, .matched = v->log.commit};
-    v->log.receiver = (struct receiver){0};
+    v->log.receiver = (struct receiver){};
 }
 
 /* Each repeated request waits twice as long, so that answers do not pile up on a slow link. */

@@ -12,7 +12,7 @@ void vr_send(struct vr *v, uint32_t to, struct vr_message *m, uint64_t barrier, 
 }
 
 struct vr_meta vr_meta_read(struct bytes meta) {
-    struct vr_meta read = {0};
+    struct vr_meta read = {};
     if (meta.size == sizeof read) memcpy(&read, meta.data, sizeof read);
     return read;
 }
@@ -213,7 +213,7 @@ static const struct protocol_counter counters[] = {
     {"views_started_total", "Views that this replica has started as their primary.", views_started},
     {"state_requests_total", "Requests for entries or chunks of a snapshot that this replica has sent.",
      state_requests},
-    {.name = NULL},
+    {.name = nullptr},
 };
 
 static int check_meta(const struct config *c, struct bytes meta, struct error *e) {
@@ -261,5 +261,5 @@ const struct protocol vr_protocol = {
                                       "Whether the log and the view are on disk, or recovered from the other replicas.",
                                       {[VR_DISK_LOG] = {"log"}, [VR_DISK_NONE] = {"none", .forgets = true}}}},
     PROTOCOL_FUNCTIONS,
-    .log_format = &(const struct log_format){NULL, {sizeof(struct vr_meta)}, check_meta},
+    .log_format = &(const struct log_format){nullptr, {sizeof(struct vr_meta)}, check_meta},
 };

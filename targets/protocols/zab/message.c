@@ -64,7 +64,7 @@ static void describe_fields(struct text *t, const struct zab_message *m) {
 }
 
 bool zab_message_lay_out(struct bytes b, uint8_t nodes, struct message_layout *out) {
-    struct zab_message m = {0};
+    struct zab_message m = {};
     struct codec c = layout_reader(b, out);
     code(&c, &m);
     return zab_message_decode(b, &m);

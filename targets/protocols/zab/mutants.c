@@ -19,5 +19,5 @@ const struct mutant zab_mutants[] = {
     {"zab/local-read-behind", "Z5", "packet-storm", "serves a local read although the client has seen a later state",
      "made up, to test the order of sessions", .client_visible = true, .rules = BROKEN(ignores_seen_index),
      .settings = "reads=local"},
-    {.id = NULL},
+    {.id = nullptr},
 };

@@ -27,7 +27,7 @@ void zab_write_epochs(struct zab *z, struct zab_epochs epochs, struct effects *f
     write_u8(&w, epochs.promised_to);
     /* No snapshot is put together from two leaders. Within an epoch, the transfer survives a loss of contact: on a slow
      * link, each chunk can delay the heartbeats for that long. */
-    if (epochs.accepted > z->epochs.accepted && !z->log.installing) z->log.receiver = (struct receiver){0};
+    if (epochs.accepted > z->epochs.accepted && !z->log.installing) z->log.receiver = (struct receiver){};
     z->epochs = epochs;
     z->epochs_written = effect_meta(bytes_of(meta, w.size), epochs.accepted, epochs.promised_to, fx);
 }
@@ -227,7 +227,7 @@ static const struct protocol_counter counters[] = {
     {"zab_diffs_total", "Followers to which this node, as leader, began to send a difference.", diffs},
     {"zab_truncations_total", "Truncations of this node's log that a leader ordered.", truncations},
     {"zab_snapshots_total", "Snapshots that this node received from a leader.", snapshots},
-    {.name = NULL},
+    {.name = nullptr},
 };
 
 /*| @term zab [targets/protocols]

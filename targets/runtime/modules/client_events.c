@@ -44,7 +44,7 @@ static void add_line(struct third_party_pool *p, struct client_output *out, uint
     struct client_events *all = &p->client_events;
     uint64_t now_ns = third_party_now(p->cluster.io), matches = 0;
     struct error e;
-    if (!p->client_matcher) p->client_matcher = log_matcher_new(NULL, &e);
+    if (!p->client_matcher) p->client_matcher = log_matcher_new(nullptr, &e);
     if (p->client_matcher) (void)log_matcher_match(p->client_matcher, bytes_of(line.data, line.size - 1), &matches, &e);
     if (matches) {
         add_event(all,

@@ -77,7 +77,7 @@ void json_mark_array(lua_State *L) {
  *| @arg value string|number -- the number, or its text as JSON writes it
  *| @example assert(json.encode { json.number "12.50" } == "[12.50]") */
 int json_open(lua_State *L) {
-    static const luaL_Reg functions[] = {{"decode", json_decode}, {"encode", json_encode}, {NULL, NULL}};
+    static const luaL_Reg functions[] = {{"decode", json_decode}, {"encode", json_encode}, {nullptr, nullptr}};
     exact_json_open(L);
     luaL_setfuncs(L, functions, 0);
     return 1;
@@ -115,7 +115,7 @@ static int decode_base64(lua_State *L) {
 }
 
 int base64_open(lua_State *L) {
-    static const luaL_Reg functions[] = {{"encode", encode_base64}, {"decode", decode_base64}, {NULL, NULL}};
+    static const luaL_Reg functions[] = {{"encode", encode_base64}, {"decode", decode_base64}, {nullptr, nullptr}};
     luaL_newlib(L, functions);
     return 1;
 }

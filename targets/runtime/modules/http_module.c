@@ -75,14 +75,14 @@ static bool curl_uses_openssl(void) {
 /* The machine's resolver does not know the nodes, and libcurl asks it in a thread that runs in real time. */
 static void resolve_host(struct http *h) {
     CURLU *url = curl_url();
-    char *host = NULL;
+    char *host = nullptr;
     if (url && curl_url_set(url, CURLUPART_URL, h->base, 0) == CURLUE_OK) curl_url_get(url, CURLUPART_HOST, &host, 0);
-    bool is_name = host && inet_pton(AF_INET, host, &(struct in_addr){0}) != 1;
+    bool is_name = host && inet_pton(AF_INET, host, &(struct in_addr){}) != 1;
     uint32_t address = is_name ? state_address_of(h->state, bytes_str(host)) : 0;
     h->needs_resolver = is_name && !address;
     if (address) {
         char *rule = xformat("::%s:", address_text_of(address).text);
-        h->connect_to = curl_slist_append(NULL, rule);
+        h->connect_to = curl_slist_append(nullptr, rule);
         free(rule);
     }
     curl_free(host);
@@ -145,9 +145,9 @@ static void reset_request(struct http *h) {
     stop_request(h);
     curl_slist_free_all(h->headers);
     free(h->url);
-    h->headers = NULL;
-    h->url = NULL;
-    h->failure = NULL;
+    h->headers = nullptr;
+    h->url = nullptr;
+    h->failure = nullptr;
     h->head.size = h->answer.size = h->returned = h->searched = 0;
     h->sent = false;
 }
@@ -230,7 +230,7 @@ static const char *run_request(struct http *h, bool (*enough)(struct http *)) {
         library_leave();
         if (failed) return "lost";
         if (!running) break;
-        if (enough && enough(h)) return NULL;
+        if (enough && enough(h)) return nullptr;
         uint64_t now_ns = state_now(s);
         if (atomic_load(&s->cancelled)) return "cancelled";
         if (now_ns >= h->deadline_ns) return "timeout";
@@ -247,7 +247,7 @@ static const char *run_request(struct http *h, bool (*enough)(struct http *)) {
     if (code == CURLE_OK) curl_easy_getinfo(h->easy, CURLINFO_ACTIVESOCKET, &h->idle_fd);
     stop_request(h);
     switch (code) {
-    case CURLE_OK: return has_all_headers(h) ? NULL : "lost"; /* libcurl accepts headers that are cut off */
+    case CURLE_OK: return has_all_headers(h) ? nullptr : "lost"; /* libcurl accepts headers that are cut off */
     case CURLE_OPERATION_TIMEDOUT: return "timeout";
     case CURLE_COULDNT_CONNECT:
     case CURLE_COULDNT_RESOLVE_HOST: return h->sent ? "lost" : "connect";
@@ -275,7 +275,7 @@ struct options {
 static const struct schema_field option_fields[] = {
     {"timeout", SCHEMA_NUMBER},
     {"headers", SCHEMA_MAP, SCHEMA_ITEMS(struct options, headers), .item = &text_item},
-    {NULL},
+    {},
 };
 
 static void warn_caller(lua_State *L, const char *text) {
@@ -303,7 +303,7 @@ static void set_headers(struct http *h, const struct third_party_text *headers, 
     for (const struct third_party_text *header = headers; header && header->name; header++) {
         add_header(h, header->name, (const char *)header->text.data);
         has_content_type = has_content_type || strcasecmp(header->name, "Content-Type") == 0;
-        if (strcasecmp(header->name, "traceparent") == 0) traceparent = NULL;
+        if (strcasecmp(header->name, "traceparent") == 0) traceparent = nullptr;
     }
     if (!has_content_type && json_is_valid(body)) add_header(h, "Content-Type", "application/json");
     if (traceparent) add_header(h, "traceparent", traceparent);
@@ -324,15 +324,15 @@ static void set_tls_options(struct http *h) {
     curl_easy_setopt(h->easy, CURLOPT_SSL_CTX_DATA, h);
     curl_easy_setopt(h->easy, CURLOPT_SSL_SESSIONID_CACHE, 0L); /* each connection makes a full handshake */
     if (!h->tls.authorities) return;
-    curl_easy_setopt(h->easy, CURLOPT_CAINFO, NULL);
-    curl_easy_setopt(h->easy, CURLOPT_CAPATH, NULL);
+    curl_easy_setopt(h->easy, CURLOPT_CAINFO, nullptr);
+    curl_easy_setopt(h->easy, CURLOPT_CAPATH, nullptr);
 }
 
 /* libcurl would remove "/.." from the path of a URL, and cut it at "#". Some versions also change the case of "%2f".
  * So harrow writes the path itself. It escapes only "#", control characters, and non-ASCII bytes before the query. */
 static void set_url(struct http *h) {
     const char *path = strchr(strstr(h->url, "//") + 2, '/'), *query = strchrnul(path, '?');
-    struct buffer url = {0};
+    struct buffer url = {};
     buffer_append(&url, h->url, (size_t)(path - h->url));
     for (const char *at = path; *at; at++) {
         if (isascii(*at) ? *at == '#' || iscntrl(*at) : at < query)
@@ -401,7 +401,7 @@ static const char *start_request(struct http *h, const char *method, struct byte
     set_curl_options(h, method, body);
     h->active = curl_multi_add_handle(h->multi, h->easy) == CURLM_OK;
     library_leave();
-    return NULL;
+    return nullptr;
 }
 
 /* Sends a request and runs it until `enough` returns true. Pushes the status, or nil, a failure code and `sent`, and
@@ -416,12 +416,12 @@ static int send_request(lua_State *L, const char *method, int path_at, int body_
     luaL_argcheck(L, *path == '/', path_at, "a path must begin with /");
     luaL_argcheck(L, !path[strcspn(path, " \t\r\n")], path_at, "a path cannot contain spaces; use http.escape(text)");
     luaL_argcheck(L, strlen(path) == path_size, path_at, "a path cannot contain NUL; use http.escape(text)");
-    struct bytes body = {0};
+    struct bytes body = {};
     bool body_optional = strcmp(method, "POST") != 0 && strcmp(method, "PUT") != 0 && strcmp(method, "PATCH") != 0;
     if (body_at && !(body_optional && lua_isnoneornil(L, body_at)))
         body.data = (const uint8_t *)luaL_optlstring(L, body_at, "", &body.size);
     lua_settop(L, options_at);
-    struct options options = {0};
+    struct options options = {};
     uint64_t deadline_ns = options_take(L, options_at, option_fields, &options);
     check_headers(L, options.headers);
     if (body.size && strcmp(method, "HEAD") == 0) warn_caller(L, "the body of a HEAD request is not sent; pass nil");
@@ -445,7 +445,7 @@ static int send_request(lua_State *L, const char *method, int path_at, int body_
 
 /* Performs a whole request. Returns to Lua the status and the body, or else nil, a failure code and `sent`. */
 static int perform_request(lua_State *L, const char *method, int path_at, int body_at, int options_at) {
-    int results = send_request(L, method, path_at, body_at, options_at, NULL);
+    int results = send_request(L, method, path_at, body_at, options_at, nullptr);
     if (results > 1) return results;
     const struct http *h = lua_touserdata(L, 1);
     push_first(L, &h->answer, h->answer.size);
@@ -549,7 +549,7 @@ static int http_receive(lua_State *L) {
     }
     const char *line = (const char *)h->answer.data + h->returned, *end = memchr(line, '\n', size);
     if (end) size = (size_t)(end - line);
-    h->returned += size + (end != NULL);
+    h->returned += size + (end != nullptr);
     h->searched = h->returned;
     if (end && size && end[-1] == '\r') size--;
     lua_pushlstring(L, line, size);
@@ -587,7 +587,7 @@ static int http_header(lua_State *L) {
 static int http_escape(lua_State *L) {
     size_t size;
     const char *text = luaL_checklstring(L, 1, &size);
-    char *escaped = curl_easy_escape(NULL, text, (int)size);
+    char *escaped = curl_easy_escape(nullptr, text, (int)size);
     if (!escaped) return luaL_error(L, "out of memory in libcurl");
     lua_pushstring(L, escaped);
     curl_free(escaped);
@@ -598,7 +598,7 @@ int http_module(lua_State *L) {
     static const luaL_Reg methods[] = {{"get", http_get},       {"delete", http_delete},   {"post", http_post},
                                        {"put", http_put},       {"header", http_header},   {"request", http_request},
                                        {"stream", http_stream}, {"receive", http_receive}, {"close", http_close},
-                                       {"__gc", http_close},    {"__close", http_close},   {NULL, NULL}};
-    static const luaL_Reg functions[] = {{"connect", http_connect}, {"escape", http_escape}, {NULL, NULL}};
+                                       {"__gc", http_close},    {"__close", http_close},   {nullptr, nullptr}};
+    static const luaL_Reg functions[] = {{"connect", http_connect}, {"escape", http_escape}, {nullptr, nullptr}};
     return module_open(L, HTTP_TYPE, methods, functions);
 }

@@ -16,7 +16,7 @@
 
 static int raise_undeclared_global(lua_State *L) {
     static const char *const absent[] = {"io", "package", "debug", "load", "loadfile", "dofile", "xpcall"};
-    const char *name = luaL_tolstring(L, 2, NULL);
+    const char *name = luaL_tolstring(L, 2, nullptr);
     for (size_t i = 0; i < sizeof absent / sizeof *absent; i++)
         if (strcmp(absent[i], name) == 0) return luaL_error(L, "undeclared global '%s': a target cannot use it", name);
     return luaL_error(L, "undeclared global '%s'", name);
@@ -44,7 +44,7 @@ static int print_to_stderr(lua_State *L) {
     luaL_addchar(&b, ':');
     for (int i = 1; i <= count; i++) {
         luaL_addchar(&b, ' ');
-        luaL_tolstring(L, i, NULL);
+        luaL_tolstring(L, i, nullptr);
         luaL_addvalue(&b);
     }
     luaL_pushresult(&b);
@@ -61,7 +61,7 @@ static int print_to_stderr(lua_State *L) {
  *| @example print(os.time()) */
 static int os_time(lua_State *L) {
     const struct third_party_io *io = state_of(L)->io;
-    lua_pushinteger(L, io ? (lua_Integer)(io->wall_ns(io->ctx) / NS_PER_S) : (lua_Integer)time(NULL));
+    lua_pushinteger(L, io ? (lua_Integer)(io->wall_ns(io->ctx) / NS_PER_S) : (lua_Integer)time(nullptr));
     return 1;
 }
 
@@ -137,7 +137,7 @@ static int note_moment(lua_State *L) {
     const char *text = luaL_checkstring(L, 1);
     struct third_party_moment *all = (struct third_party_moment *)(uintptr_t)state_of(L)->target->moments;
     for (struct third_party_moment *m = all; m < all + THIRD_PARTY_MOMENTS_MAX; m++) {
-        char *none = NULL, *copy = m->text ? NULL : xstrdup(text);
+        char *none = nullptr, *copy = m->text ? nullptr : xstrdup(text);
         if (copy && !atomic_compare_exchange_strong(&m->text, &none, copy)) free(copy);
         if (strcmp(m->text, text) != 0) continue;
         m->count += lua_isnone(L, 2) || lua_toboolean(L, 2);
@@ -148,7 +148,7 @@ static int note_moment(lua_State *L) {
 }
 
 const char *third_party_moment(const struct third_party_target *t, size_t i, uint64_t *count) {
-    if (i == THIRD_PARTY_MOMENTS_MAX) return NULL;
+    if (i == THIRD_PARTY_MOMENTS_MAX) return nullptr;
     *count = t->moments[i].count;
     return t->moments[i].text;
 }
@@ -164,9 +164,9 @@ void libraries_open(lua_State *L) {
                                             {"print", print_to_stderr},
                                             {"sometimes", note_moment},
                                             {"require", require_file},
-                                            {NULL, NULL}};
+                                            {nullptr, nullptr}};
     static const luaL_Reg os[] = {{"time", os_time}, {"clock", os_clock},     {"sleep", os_sleep},
-                                  {"find", os_find}, {"version", os_version}, {NULL, NULL}};
+                                  {"find", os_find}, {"version", os_version}, {nullptr, nullptr}};
     for (size_t i = 0; i < sizeof libraries / sizeof *libraries; i++) {
         lua_pushcfunction(L, libraries[i].func);
         lua_call(L, 0, 1);
@@ -181,7 +181,7 @@ void libraries_open(lua_State *L) {
     luaL_setfuncs(L, replacements, 0);
     luaL_newlib(L, os);
     lua_setfield(L, -2, "os");
-    order_open(L, NULL);
+    order_open(L, nullptr);
     outcomes_open(L);
     compile(L, "@json", bytes_str(embedded_find("targets/runtime/modules/json_pack.lua")->text));
     lua_getglobal(L, "json");
@@ -255,7 +255,7 @@ void client_program_open(lua_State *L) {
                                        {"shared_next_id", shared_program_next_id},
                                        {"shared_ask", shared_program_ask},
                                        {"shared_stop", shared_program_stop},
-                                       {NULL, NULL}};
+                                       {nullptr, nullptr}};
     int file = lua_gettop(L);
     lua_Debug client;
     if (lua_getfield(L, file, "client") == LUA_TFUNCTION) {

@@ -81,5 +81,5 @@ void library_enter(const struct third_party_io *io, struct prng *random) {
 }
 
 void library_leave(void) {
-    library_enter(NULL, NULL);
+    library_enter(nullptr, nullptr);
 }

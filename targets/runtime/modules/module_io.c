@@ -19,7 +19,7 @@ struct state *state_for_io(lua_State *L) {
 }
 
 static const struct host_names *names_of(const struct state *s) {
-    return !s->cluster ? NULL : s->cluster->names ? s->cluster->names : s->target->names;
+    return !s->cluster ? nullptr : s->cluster->names ? s->cluster->names : s->target->names;
 }
 
 uint8_t state_node_behind(const struct state *s, const char *host) {
@@ -104,7 +104,7 @@ enum wait state_wait_any(struct state *s, struct pollfd *fds, uint32_t others, u
     for (;;) {
         uint64_t now_ns = monotonic_ns(), left_ns = deadline_ns > now_ns ? deadline_ns - now_ns : 0;
         struct timespec left = {(time_t)(left_ns / NS_PER_S), (long)(left_ns % NS_PER_S)};
-        int count = ppoll(fds, others + 1, &left, NULL);
+        int count = ppoll(fds, others + 1, &left, nullptr);
         if (count < 0 && errno != EINTR) return WAIT_CANCELLED;
         if (count > 0 && cancel->revents) return WAIT_CANCELLED;
         if (count > 0) return WAIT_READY;
@@ -128,7 +128,7 @@ const char *state_send(struct state *s, int fd, struct bytes text, uint64_t dead
         enum wait w = state_wait(s, fd, POLLOUT, deadline_ns);
         if (w != WAIT_READY) return wait_failure_code(w);
     }
-    return NULL;
+    return nullptr;
 }
 
 int send_results(lua_State *L, const char *failure_code, size_t sent) {
@@ -146,11 +146,11 @@ const char *state_receive(struct state *s, int fd, struct buffer *in, size_t mos
     if (count < 0 && errno == EAGAIN && w == WAIT_TIMEOUT) return wait_failure_code(w);
     if (count > 0) in->size += (size_t)count;
     *closed = count == 0;
-    return count > 0 || (count < 0 && (errno == EAGAIN || errno == EINTR)) ? NULL : "lost";
+    return count > 0 || (count < 0 && (errno == EAGAIN || errno == EINTR)) ? nullptr : "lost";
 }
 
 size_t first_line_size(const struct buffer *b, size_t searched) {
-    const uint8_t *end = b->size > searched ? memchr(b->data + searched, '\n', b->size - searched) : NULL;
+    const uint8_t *end = b->size > searched ? memchr(b->data + searched, '\n', b->size - searched) : nullptr;
     return end ? (size_t)(end - b->data) + 1 : 0;
 }
 

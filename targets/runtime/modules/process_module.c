@@ -52,7 +52,7 @@ static void log_piece(struct child_process *r, struct bytes piece, bool is_end) 
 }
 
 static void stop_child(struct child_process *r) {
-    log_piece(r, (struct bytes){0}, true);
+    log_piece(r, (struct bytes){}, true);
     secret_stream_free(&r->log);
     for (int i = 0; i < 3; i++) close_child_fd(r, i);
     tool_kill(&r->process);
@@ -121,7 +121,7 @@ static bool read_output(struct child_process *r, int i) {
 static const char *await_exit(struct child_process *r, uint64_t deadline_ns, int *status) {
     enum wait w = state_wait(r->state, r->process.status_fd, POLLIN, deadline_ns);
     if (w != WAIT_READY) return wait_failure_code(w);
-    return tool_take_status(&r->process, status) ? NULL : "lost";
+    return tool_take_status(&r->process, status) ? nullptr : "lost";
 }
 
 /* Exchanges input and output until the program has exited. Returns a failure code, or NULL. */
@@ -146,7 +146,7 @@ static struct child_process *push_child(lua_State *L, struct third_party_tool to
     size_t count = lua_rawlen(L, 1);
     luaL_argcheck(L, count >= 1 && count < ARGUMENTS_MAX, 1, "a list of the program and up to 254 arguments");
     const char *argv[ARGUMENTS_MAX];
-    luaL_checkstack(L, (int)count + 8, NULL);
+    luaL_checkstack(L, (int)count + 8, nullptr);
     for (size_t i = 0; i < count; i++) {
         lua_rawgeti(L, 1, (lua_Integer)i + 1); /* stays on the stack to keep its string alive */
         if (!lua_isstring(L, -1))
@@ -156,7 +156,7 @@ static struct child_process *push_child(lua_State *L, struct third_party_tool to
         if (strlen(argv[i]) != size) luaL_error(L, "word %d of the command cannot contain NUL", (int)i + 1);
     }
     state_contact(state_of(L), NODE_NONE);
-    argv[count] = NULL;
+    argv[count] = nullptr;
     tool.argv = argv;
     struct child_process *r = lua_newuserdatauv(L, sizeof *r, 0);
     *r = (struct child_process){.state = state_of(L), .ends = {-1, -1, -1}};
@@ -166,7 +166,7 @@ static struct child_process *push_child(lua_State *L, struct third_party_tool to
     lua_pushnil(L);
     lua_pushstring(L, e.text);
     lua_pushboolean(L, false);
-    return NULL;
+    return nullptr;
 }
 
 struct process_options {
@@ -193,7 +193,7 @@ static const struct schema_field option_fields[] = {
     {"env", SCHEMA_MAP, SCHEMA_COUNTED_ITEMS(struct process_options, env), .item = &text_item},
     {"node", SCHEMA_ANY, SCHEMA_AT(struct process_options, node), .read = read_node},
     {"program", SCHEMA_INTEGER, SCHEMA_AT(struct process_options, program), .high = THIRD_PARTY_PROGRAMS_MAX},
-    {NULL},
+    {},
 };
 
 /*| @function process.run(argv, options?) -> integer|nil, string, any [target-files/target-processes]
@@ -263,7 +263,7 @@ static int process_start_lua(lua_State *L) {
 static void log_errors(struct child_process *r) {
     struct buffer *b = &r->out[ERRORS - 1];
     read_output(r, ERRORS);
-    log_piece(r, b->size > r->logged ? bytes_of(b->data + r->logged, b->size - r->logged) : (struct bytes){0},
+    log_piece(r, b->size > r->logged ? bytes_of(b->data + r->logged, b->size - r->logged) : (struct bytes){},
               r->ends[ERRORS] < 0);
     if (b->size > ERRORS_KEPT_BYTES) { /* what is kept begins at a line, unless the last one is too long */
         size_t cut = b->size - ERRORS_KEPT_BYTES, line = first_line_size(b, cut - 1);
@@ -299,7 +299,7 @@ static const char *await_line(struct child_process *r, uint64_t deadline_ns, siz
     for (size_t searched = 0;; searched = b->size) {
         if (!read_output(r, OUTPUT)) return "too large";
         log_errors(r);
-        if ((*size = first_line_size(b, searched))) return NULL;
+        if ((*size = first_line_size(b, searched))) return nullptr;
         if (r->ends[OUTPUT] < 0 && r->ends[ERRORS] < 0) return "lost";
         struct pollfd fds[4] = {{.fd = r->ends[OUTPUT], .events = POLLIN},
                                 {.fd = r->ends[ERRORS], .events = POLLIN},
@@ -364,7 +364,7 @@ int client_report_exit(lua_State *L) {
     r->exit.was_ready = lua_toboolean(L, 3);
     r->exit.after_unknown = lua_toboolean(L, 4);
     client_event_add(s->pool, r->exit);
-    r->exit = (struct client_event){0};
+    r->exit = (struct client_event){};
     return 0;
 }
 
@@ -373,7 +373,7 @@ int process_module(lua_State *L) {
                                        {"receive", program_receive},
                                        {"close", program_close},
                                        {"__gc", program_close},
-                                       {NULL, NULL}};
-    static const luaL_Reg functions[] = {{"run", process_run}, {"start", process_start_lua}, {NULL, NULL}};
+                                       {nullptr, nullptr}};
+    static const luaL_Reg functions[] = {{"run", process_run}, {"start", process_start_lua}, {nullptr, nullptr}};
     return module_open(L, CHILD_PROCESS_TYPE, methods, functions);
 }

@@ -153,7 +153,7 @@ static void log_piece(struct shared_program *p, struct bytes piece, bool is_end)
 }
 
 static void read_log(struct shared_program *p) {
-    struct buffer text = {0};
+    struct buffer text = {};
     while (text.size < THIRD_PARTY_ANSWER_BYTES_MAX && read_chunk(&p->log_fd, &text)) continue;
     log_piece(p, bytes_in(&text), false);
     buffer_free(&text);
@@ -200,7 +200,7 @@ static void end_program(struct shared_program *p, unsigned outcome, int status) 
     tool_kill(&p->process);
     close_fd(&p->socket_fd);
     close_fd(&p->log_fd);
-    log_piece(p, (struct bytes){0}, true);
+    log_piece(p, (struct bytes){}, true);
     for (struct waiter *w = p->waiters; w < p->waiters + p->waiters_count; w++) {
         if (w->outcome == WAITER_WAITS) w->status = status;
         wake(w, outcome, bytes_in(&p->last_words));
@@ -219,10 +219,10 @@ static void on_exit_of_program(struct shared_program *p) {
         end_program(p, WAITER_LOST, 0);
         return;
     }
-    log_piece(p, (struct bytes){0}, true);
+    log_piece(p, (struct bytes){}, true);
     copy_text(&x.text, bytes_in(&p->last_words));
     x.crash = p->crash;
-    p->crash = (struct buffer){0};
+    p->crash = (struct buffer){};
     client_event_add(p->pool, x);
     end_program(p, WAITER_EXITED, x.status);
 }
@@ -243,7 +243,7 @@ static void *reader_main(void *ctx) {
         state_wait_any(&waits, fds, 4, until_ns);
         pthread_mutex_lock(&p->lock);
 
-        if (fds[0].revents) eventfd_read(p->wake_fd, &(eventfd_t){0});
+        if (fds[0].revents) eventfd_read(p->wake_fd, &(eventfd_t){});
         if (!runs || p->is_closing) continue;
         write_requests(p);
         if (fds[1].revents || fds[3].revents) read_answers(p);
@@ -254,7 +254,7 @@ static void *reader_main(void *ctx) {
             end_program(p, WAITER_LOST, 0);
     }
     pthread_mutex_unlock(&p->lock);
-    return NULL;
+    return nullptr;
 }
 
 static int start_reader(struct shared_program *p) {
@@ -267,7 +267,7 @@ int shared_program_open(struct third_party_pool *pool) {
     if (!third_party_has(pool->target, TARGET_CLIENT)) return 0;
     struct shared_program *p = pool->shared_program = xmalloc(sizeof *p);
     *p = (struct shared_program){pool, .socket_fd = -1, .log_fd = -1};
-    pthread_mutex_init(&p->lock, NULL);
+    pthread_mutex_init(&p->lock, nullptr);
     p->waiters_count = pool->slots_count + pool->pollers_count;
     p->waiters = xcalloc(p->waiters_count, sizeof *p->waiters);
     for (size_t i = 0; i < p->waiters_count; i++) p->waiters[i].fd = -1;
@@ -288,7 +288,7 @@ void shared_program_close(struct third_party_pool *pool) {
     pthread_mutex_unlock(&p->lock);
     if (p->has_reader && !pool->cluster.io) {
         eventfd_write(p->wake_fd, 1);
-        pthread_join(p->thread, NULL);
+        pthread_join(p->thread, nullptr);
     }
 
     for (size_t i = 0; i < p->waiters_count; i++) {
@@ -298,7 +298,7 @@ void shared_program_close(struct third_party_pool *pool) {
     close_fd(&p->socket_fd);
     close_fd(&p->log_fd);
     close_fd(&p->wake_fd);
-    log_piece(p, (struct bytes){0}, true);
+    log_piece(p, (struct bytes){}, true);
     secret_stream_free(&p->log);
     buffer_free(&p->printed.line);
     struct buffer *buffers[] = {&p->command, &p->greeting, &p->stray, &p->input, &p->output, &p->last_words, &p->crash};
@@ -355,7 +355,7 @@ static int end_wait(lua_State *L, struct shared_program *p, struct waiter *w, ui
     }
     unsigned outcome = w->outcome;
     w->outcome = WAITER_IDLE; /* so the reader leaves it alone */
-    eventfd_read(w->fd, &(eventfd_t){0});
+    eventfd_read(w->fd, &(eventfd_t){});
     pthread_mutex_unlock(&p->lock);
 
     switch (outcome) {

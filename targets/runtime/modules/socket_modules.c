@@ -28,7 +28,8 @@ static bool peer_has_closed(int fd) {
 static int connect_to(struct state *s, struct sockaddr_in to, uint64_t deadline_ns, const char **failure_code) {
     *failure_code = "connect";
     if (s->io) {
-        int connected = s->io->connect(s->io->ctx, to.sin_addr.s_addr, ntohs(to.sin_port), deadline_ns, NULL, NULL);
+        int connected =
+            s->io->connect(s->io->ctx, to.sin_addr.s_addr, ntohs(to.sin_port), deadline_ns, nullptr, nullptr);
         if (connected == -ETIMEDOUT) *failure_code = "timeout";
         return connected < 0 ? -1 : connected;
     }
@@ -90,7 +91,7 @@ struct tcp {
  *| @arg timeout seconds -- a shorter time limit than the caller's
  *| @example open = function(cluster, node) return tcp.connect(node.address, 2181) end */
 static int tcp_connect(lua_State *L) {
-    const char *failure_code = NULL;
+    const char *failure_code = nullptr;
     lua_settop(L, 3);
     struct tcp *t = lua_newuserdatauv(L, sizeof *t, 0);
     *t = (struct tcp){.fd = -1};
@@ -192,8 +193,8 @@ static int tcp_receive(lua_State *L) {
 int tcp_module(lua_State *L) {
     static const luaL_Reg methods[] = {{"send", tcp_send},   {"receive", tcp_receive}, {"start_tls", tcp_start_tls},
                                        {"close", tcp_close}, {"__gc", tcp_close},      {"__close", tcp_close},
-                                       {NULL, NULL}};
-    static const luaL_Reg functions[] = {{"connect", tcp_connect}, {NULL, NULL}};
+                                       {nullptr, nullptr}};
+    static const luaL_Reg functions[] = {{"connect", tcp_connect}, {nullptr, nullptr}};
     return module_open(L, TCP_TYPE, methods, functions);
 }
 
@@ -227,10 +228,10 @@ static int redis_close(lua_State *L) {
  *| @arg timeout seconds -- a shorter time limit than the caller's
  *| @example open = function(cluster, node) return redis.connect(node.address) end */
 static int redis_connect(lua_State *L) {
-    const char *failure_code = NULL;
+    const char *failure_code = nullptr;
     lua_settop(L, 3);
     struct redis *r = lua_newuserdatauv(L, sizeof *r, 0);
-    *r = (struct redis){0};
+    *r = (struct redis){};
     state_hold(L, REDIS_TYPE);
     int fd = connect_socket(L, luaL_optinteger(L, 2, 6379), &r->node, &failure_code);
     if (fd < 0) return state_failure(L, failure_code, false);
@@ -248,11 +249,11 @@ static void add_resp_header(luaL_Buffer *b, char kind, size_t count) {
 
 static const char *await_reply(struct state *s, struct redis *r, uint64_t deadline_ns) {
     for (;;) {
-        void *reply = NULL;
+        void *reply = nullptr;
         if (redisReaderGetReply(r->context->reader, &reply) != REDIS_OK) return "lost";
         if (r->reply) freeReplyObject(r->reply); /* left over after a Lua error */
         r->reply = reply;
-        if (reply) return NULL;
+        if (reply) return nullptr;
         if (r->context->reader->len > THIRD_PARTY_ANSWER_BYTES_MAX) return "too large";
         enum wait w = state_wait(s, r->context->fd, POLLIN, deadline_ns);
         if (w != WAIT_READY) return wait_failure_code(w);
@@ -262,12 +263,12 @@ static const char *await_reply(struct state *s, struct redis *r, uint64_t deadli
 
 /* Pushes the reply, and returns its first error or NULL. An error is pushed as { err = text }, as in Redis's Lua. */
 static const redisReply *push_reply(lua_State *L, const redisReply *reply, unsigned depth) {
-    const redisReply *error = NULL;
-    luaL_checkstack(L, 4, NULL);
+    const redisReply *error = nullptr;
+    luaL_checkstack(L, 4, nullptr);
     if (depth > REPLY_DEPTH_MAX) luaL_error(L, "a redis reply is nested too deeply");
     switch (reply->type) {
-    case REDIS_REPLY_NIL: lua_pushnil(L); return NULL;
-    case REDIS_REPLY_INTEGER: lua_pushinteger(L, reply->integer); return NULL;
+    case REDIS_REPLY_NIL: lua_pushnil(L); return nullptr;
+    case REDIS_REPLY_INTEGER: lua_pushinteger(L, reply->integer); return nullptr;
     case REDIS_REPLY_ARRAY:
 #ifdef REDIS_REPLY_MAP /* RESP3 types, which the server sends after HELLO 3 */
     case REDIS_REPLY_MAP:
@@ -285,7 +286,7 @@ static const redisReply *push_reply(lua_State *L, const redisReply *reply, unsig
         lua_pushlstring(L, reply->str, reply->len);
         lua_setfield(L, -2, "err");
         return reply;
-    default: lua_pushlstring(L, reply->str ? reply->str : "", reply->len); return NULL;
+    default: lua_pushlstring(L, reply->str ? reply->str : "", reply->len); return nullptr;
     }
 }
 
@@ -330,7 +331,7 @@ static int redis_command(lua_State *L) {
         lua_pushvalue(L, -5);
     }
     freeReplyObject(r->reply);
-    r->reply = NULL;
+    r->reply = nullptr;
     return error ? 5 : 1;
 }
 
@@ -339,7 +340,7 @@ int redis_module(lua_State *L) {
                                        {"close", redis_close},
                                        {"__gc", redis_close},
                                        {"__close", redis_close},
-                                       {NULL, NULL}};
-    static const luaL_Reg functions[] = {{"connect", redis_connect}, {NULL, NULL}};
+                                       {nullptr, nullptr}};
+    static const luaL_Reg functions[] = {{"connect", redis_connect}, {nullptr, nullptr}};
     return module_open(L, REDIS_TYPE, methods, functions);
 }

@@ -13,29 +13,29 @@
 #define NOT_AFTER "99991231235959Z"
 
 void tls_seed(struct tls *t, const struct state *s) {
-    t->simulated = s->io != NULL;
+    t->simulated = s->io != nullptr;
     if (s->io) prng_seed(&t->random, s->io->random(s->io->ctx), 0);
 }
 
 /* Returns a certificate for `key`, or NULL. Without `issuer`, it signs itself. `extensions` has names and values. */
 static X509 *issue(const char *name, EVP_PKEY *key, X509 *issuer, EVP_PKEY *issuer_key, const char *const *extensions) {
     X509 *x = X509_new();
-    X509V3_CTX context = {0};
+    X509V3_CTX context = {};
     bool ok =
         x && X509_set_version(x, X509_VERSION_3) && ASN1_INTEGER_set(X509_get_serialNumber(x), issuer ? 2 : 1) &&
         ASN1_TIME_set_string_X509(X509_getm_notBefore(x), NOT_BEFORE) &&
         ASN1_TIME_set_string_X509(X509_getm_notAfter(x), NOT_AFTER) && X509_set_pubkey(x, key) &&
         X509_NAME_add_entry_by_txt(X509_get_subject_name(x), "CN", MBSTRING_ASC, (const uint8_t *)name, -1, -1, 0) &&
         X509_set_issuer_name(x, X509_get_subject_name(issuer ? issuer : x));
-    X509V3_set_ctx(&context, issuer ? issuer : x, x, NULL, NULL, 0);
+    X509V3_set_ctx(&context, issuer ? issuer : x, x, nullptr, nullptr, 0);
     for (; ok && *extensions; extensions += 2) {
-        X509_EXTENSION *extension = X509V3_EXT_nconf(NULL, &context, extensions[0], extensions[1]);
+        X509_EXTENSION *extension = X509V3_EXT_nconf(nullptr, &context, extensions[0], extensions[1]);
         ok = extension && X509_add_ext(x, extension, -1);
         X509_EXTENSION_free(extension);
     }
     if (ok && X509_sign(x, issuer_key, EVP_sha256())) return x;
     X509_free(x);
-    return NULL;
+    return nullptr;
 }
 
 /* Writes the authority's certificate, and one certificate with its key for all nodes and clients. They depend only on
@@ -47,7 +47,7 @@ static bool write_certificates(const char *names, BIO *const out[3]) {
                                         "critical,keyCertSign,cRLSign",
                                         "subjectKeyIdentifier",
                                         "hash",
-                                        NULL};
+                                        nullptr};
     const char *const of_nodes[] = {"keyUsage",
                                     "critical,digitalSignature",
                                     "extendedKeyUsage",
@@ -56,17 +56,17 @@ static bool write_certificates(const char *names, BIO *const out[3]) {
                                     "keyid",
                                     "subjectAltName",
                                     names,
-                                    NULL};
+                                    nullptr};
     struct prng random;
     prng_seed(&random, hash_bytes(bytes_str(names), 0), 0);
-    library_enter(NULL, &random);
+    library_enter(nullptr, &random);
     EVP_PKEY *authority_key = EVP_EC_gen("P-256"), *key = EVP_EC_gen("P-256");
     X509 *authority =
-        authority_key ? issue("harrow test authority", authority_key, NULL, authority_key, of_authority) : NULL;
-    X509 *nodes = authority && key ? issue("harrow", key, authority, authority_key, of_nodes) : NULL;
+        authority_key ? issue("harrow test authority", authority_key, nullptr, authority_key, of_authority) : nullptr;
+    X509 *nodes = authority && key ? issue("harrow", key, authority, authority_key, of_nodes) : nullptr;
     library_leave();
     bool ok = nodes && PEM_write_bio_X509(out[0], authority) && PEM_write_bio_X509(out[1], nodes) &&
-              PEM_write_bio_PrivateKey(out[2], key, NULL, NULL, 0, NULL, NULL);
+              PEM_write_bio_PrivateKey(out[2], key, nullptr, nullptr, 0, nullptr, nullptr);
     X509_free(nodes);
     X509_free(authority);
     EVP_PKEY_free(key);
@@ -131,7 +131,7 @@ static void read_certificates(const struct schema_reader *r, void *member) {
     STACK_OF(X509) **out = member;
     BIO *in = open_text(r->L);
     *out = sk_X509_new_null();
-    for (X509 *one; (one = PEM_read_bio_X509(in, NULL, NULL, (void *)""));) sk_X509_push(*out, one);
+    for (X509 *one; (one = PEM_read_bio_X509(in, nullptr, nullptr, (void *)""));) sk_X509_push(*out, one);
     BIO_free(in);
     ERR_clear_error();
     if (sk_X509_num(*out) < 1)
@@ -143,7 +143,7 @@ static void read_certificates(const struct schema_reader *r, void *member) {
 static void read_key(const struct schema_reader *r, void *settings) {
     struct tls *t = settings;
     BIO *in = open_text(r->L);
-    t->key = PEM_read_bio_PrivateKey(in, NULL, NULL, (void *)""); /* "" keeps it from asking for a password */
+    t->key = PEM_read_bio_PrivateKey(in, nullptr, nullptr, (void *)""); /* "" keeps it from asking for a password */
     BIO_free(in);
     bool matches = t->key && t->chain && X509_check_private_key(sk_X509_value(t->chain, 0), t->key);
     ERR_clear_error();
@@ -166,7 +166,7 @@ static const struct schema_field tls_fields[] = {
     {"ca", SCHEMA_STRING, .offset = offsetof(struct tls, authorities), .read = read_certificates},
     {"certificate", SCHEMA_STRING, .offset = offsetof(struct tls, chain), .read = read_certificates},
     {"key", SCHEMA_STRING, .read = read_key},
-    {NULL},
+    {},
 };
 
 void tls_read(lua_State *L, int at, struct tls *t) {
@@ -183,14 +183,14 @@ void tls_free(struct tls *t) {
     sk_X509_pop_free(t->authorities, X509_free);
     sk_X509_pop_free(t->chain, X509_free);
     EVP_PKEY_free(t->key);
-    *t = (struct tls){0};
+    *t = (struct tls){};
 }
 
 bool tls_configure(const struct tls *t, SSL_CTX *context) {
     for (int i = 0; i < sk_X509_num(t->authorities); i++)
         if (!X509_STORE_add_cert(SSL_CTX_get_cert_store(context), sk_X509_value(t->authorities, i))) return false;
     if (!t->key) return true;
-    if (!SSL_CTX_use_cert_and_key(context, sk_X509_value(t->chain, 0), t->key, NULL, 1)) return false;
+    if (!SSL_CTX_use_cert_and_key(context, sk_X509_value(t->chain, 0), t->key, nullptr, 1)) return false;
     for (int i = 1; i < sk_X509_num(t->chain); i++)
         if (!SSL_CTX_add1_chain_cert(context, sk_X509_value(t->chain, i))) return false;
     return true;
@@ -198,7 +198,7 @@ bool tls_configure(const struct tls *t, SSL_CTX *context) {
 
 /* Sends what OpenSSL has written. */
 static const char *flush(struct tls_session *t, struct state *s, int fd, uint64_t deadline_ns, size_t *sent) {
-    char *data = NULL;
+    char *data = nullptr;
     BIO *out = SSL_get_wbio(t->ssl);
     long size = BIO_get_mem_data(out, &data);
     const char *failure = state_send(s, fd, bytes_of(data, (size_t)size), deadline_ns, sent);
@@ -209,7 +209,7 @@ static const char *flush(struct tls_session *t, struct state *s, int fd, uint64_
 
 /* Waits for bytes from the other side, and gives them to OpenSSL. */
 static const char *fill(struct tls_session *t, struct state *s, int fd, uint64_t deadline_ns, bool *closed) {
-    struct buffer in = {0};
+    struct buffer in = {};
     const char *failure = state_receive(s, fd, &in, RECORD_BYTES, deadline_ns, closed);
     if (in.size && BIO_write(SSL_get_rbio(t->ssl), in.data, (int)in.size) != (int)in.size) failure = "lost";
     buffer_free(&in);
@@ -252,11 +252,11 @@ const char *tls_handshake(struct tls_session *t, struct state *s, int fd, uint32
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());
     if (context && tls_configure(&t->settings, context)) t->ssl = SSL_new(context);
     SSL_CTX_free(context);
-    if (!t->ssl) return describe_failure(NULL);
-    SSL_set_verify(t->ssl, SSL_VERIFY_PEER, NULL);
+    if (!t->ssl) return describe_failure(nullptr);
+    SSL_set_verify(t->ssl, SSL_VERIFY_PEER, nullptr);
     X509_VERIFY_PARAM_set1_ip(SSL_get0_param(t->ssl), (const unsigned char *)&address, sizeof address);
     SSL_set_bio(t->ssl, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
-    return exchange(t, s, fd, NULL, deadline_ns, &closed);
+    return exchange(t, s, fd, nullptr, deadline_ns, &closed);
 }
 
 const char *tls_send(struct tls_session *t, struct state *s, int fd, struct bytes text, uint64_t deadline_ns,
@@ -277,6 +277,6 @@ const char *tls_receive(struct tls_session *t, struct state *s, int fd, struct b
 
 void tls_session_free(struct tls_session *t) {
     SSL_free(t->ssl);
-    t->ssl = NULL;
+    t->ssl = nullptr;
     tls_free(&t->settings);
 }

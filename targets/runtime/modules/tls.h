@@ -18,7 +18,7 @@ void tls_read(lua_State *L, int at, struct tls *t);
 void tls_free(struct tls *t);
 void tls_seed(struct tls *t, const struct state *s);   /* call it once for each connection that uses TLS */
 static inline struct prng *tls_random(struct tls *t) { /* for library_enter */
-    return t->simulated ? &t->random : NULL;
+    return t->simulated ? &t->random : nullptr;
 }
 /* Prepares a context for a handshake. Returns false if OpenSSL refuses the certificate or the key. */
 bool tls_configure(const struct tls *t, SSL_CTX *context);

@@ -17,7 +17,7 @@ struct crash_names {
 };
 
 static int words(lua_State *L) {
-    struct buffer out = {0};
+    struct buffer out = {};
     const struct crash_names *n = lua_touserdata(L, lua_upvalueindex(1));
     n->words(luaL_checkstring(L, 1), &out);
     lua_pushlstring(L, out.size ? (const char *)out.data : "", out.size);
@@ -28,7 +28,7 @@ static int words(lua_State *L) {
 struct crash_names *crash_names_new(const struct third_party_target *t, word_filter *filter) {
     const struct embedded_file *file = embedded_find("targets/runtime/observation/crash_names.lua");
     struct crash_names *n = xmalloc(sizeof *n);
-    *n = (struct crash_names){luaL_newstate(), t ? &t->may_crash : NULL, filter};
+    *n = (struct crash_names){luaL_newstate(), t ? &t->may_crash : nullptr, filter};
     assert(n->L);
     luaL_openlibs(n->L);
     lua_getglobal(n->L, LUA_STRLIBNAME);
@@ -89,7 +89,7 @@ struct crash_name crash_name_failure(struct crash_names *n, struct bytes log) {
 }
 
 static void set_text(lua_State *L, const char *field, const char *text) {
-    lua_pushstring(L, *text ? text : NULL);
+    lua_pushstring(L, *text ? text : nullptr);
     lua_setfield(L, -2, field);
 }
 

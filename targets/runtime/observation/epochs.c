@@ -8,7 +8,7 @@
 #include <sys/param.h>
 
 uint64_t epochs_join(struct epochs *all, uint64_t group, uint64_t number, uint64_t index) {
-    struct epoch *own = NULL;
+    struct epoch *own = nullptr;
     uint64_t highest = 0, limit = UINT64_MAX;
     for (size_t i = 0; i < all->count; i++) {
         struct epoch *e = &all->list[i];

@@ -166,7 +166,7 @@ static bool greet_node(struct poller *po) {
         po->greeted = starts;
     pthread_mutex_lock(&p->lock);
     po->greeting = false;
-    if (!p->stop && atomic_exchange(&po->state.cancelled, false)) eventfd_read(po->cancel_fd, &(eventfd_t){0});
+    if (!p->stop && atomic_exchange(&po->state.cancelled, false)) eventfd_read(po->cancel_fd, &(eventfd_t){});
     pthread_mutex_unlock(&p->lock);
     return po->greeted == starts;
 }
@@ -359,18 +359,18 @@ static void *poller_main(void *ctx) {
     struct poller *po = ctx;
     struct error e;
     uint64_t began_ns;
-    if (state_open(&po->state, po->pool->target, po->cluster, po->cancel_fd, &e)) return NULL;
+    if (state_open(&po->state, po->pool->target, po->cluster, po->cancel_fd, &e)) return nullptr;
     do {
         began_ns = state_now(&po->state);
         if (!po->vacant && atomic_exchange(&po->replaced, false)) { /* forget what the file kept about the old node */
             state_close(&po->state);
-            if (state_open(&po->state, po->pool->target, po->cluster, po->cancel_fd, &e)) return NULL;
+            if (state_open(&po->state, po->pool->target, po->cluster, po->cancel_fd, &e)) return nullptr;
         }
-        if (state_follow_moves(&po->state, &e)) return NULL;
+        if (state_follow_moves(&po->state, &e)) return nullptr;
         if (!po->vacant && await_programs(po) && run_steps(po)) poll_once(po);
     } while (state_wait(&po->state, -1, 0, began_ns + po->period_ns) != WAIT_CANCELLED);
     state_close(&po->state);
-    return NULL;
+    return nullptr;
 }
 
 void third_party_poll(struct third_party_pool *p, uint64_t period_ns) {
@@ -402,7 +402,7 @@ void poll_end(struct third_party_pool *p) {
         if (p->cluster.io)
             state_close(&p->pollers[i].state);
         else if (p->pollers[i].started)
-            pthread_join(p->pollers[i].thread, NULL);
+            pthread_join(p->pollers[i].thread, nullptr);
     for (uint32_t i = 0; i < p->pollers_count; i++) close(p->pollers[i].cancel_fd);
     free(p->pollers);
     free(p->epochs.list);
@@ -427,7 +427,7 @@ void third_party_take_states(struct third_party_pool *p, void *ctx,
 void third_party_node_started(struct third_party_pool *p, uint32_t node) {
     pthread_mutex_lock(&p->lock);
     p->pollers[node].answer = blank_answer(&p->pollers[node].answer);
-    p->pollers[node].members = (struct third_party_members){0};
+    p->pollers[node].members = (struct third_party_members){};
     p->pollers[node].vacant = false;
     p->pollers[node].starts++;
     p->pollers[p->cluster.size].starts++;
@@ -443,7 +443,7 @@ void third_party_node_vacant(struct third_party_pool *p, uint32_t node) {
     po->vacant = po->replaced = true;
     po->starts++;
     po->answer = (struct third_party_node_state){.leader = NODE_NONE};
-    po->members = (struct third_party_members){0};
+    po->members = (struct third_party_members){};
     po->digest = (struct node_digest){.state = DIGEST_MISSING};
     if (po->greeting) cancel_call(po);
     pthread_mutex_unlock(&p->lock);

@@ -92,13 +92,13 @@ static const struct schema_field status_fields[] = {
     {"match"},
     {"next"},
     {"durable"},
-    {NULL},
+    {},
 };
 
 void status_check_names(const struct schema_reader *r) {
     struct schema_field names[sizeof status_fields / sizeof *status_fields];
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) names[i] = (struct schema_field){status_fields[i].name};
-    schema_read(r, names, NULL);
+    schema_read(r, names, nullptr);
 }
 
 static int check_names_of_result(lua_State *L) {
@@ -168,7 +168,7 @@ static void read_place(const struct schema_reader *r, void *out) {
     const struct third_party_cluster *c = state_of(r->L)->cluster;
     uint8_t *place = out;
     *place = to_node(r->L);
-    const char *text = luaL_tolstring(r->L, -1, NULL);
+    const char *text = luaL_tolstring(r->L, -1, nullptr);
     for (uint8_t i = 0; i < c->size && *place == NODE_NONE; i++)
         if (strcmp(text, third_party_address(c, i).text) == 0) *place = node_of_slot(host_names_slots(c->names), i);
     if (*place == NODE_NONE)
@@ -184,13 +184,13 @@ static const struct schema_field member_fields[] = {
     {"node", SCHEMA_ANY, SCHEMA_AT(struct member, place), .read = read_place, .required = true},
     {"id", SCHEMA_TEXT, SCHEMA_AT(struct member, id)},
     {"learner", SCHEMA_BOOLEAN, SCHEMA_AT(struct member, learner)},
-    {NULL},
+    {},
 };
 
 static void read_member(const struct schema_reader *r, struct third_party_members *all) {
     struct member m = {.id = ""};
     schema_read(r, member_fields, &m);
-    if ((all->voters | all->learners) >> m.place & 1) schema_fail(r, NULL, "n%d is listed twice", m.place + 1);
+    if ((all->voters | all->learners) >> m.place & 1) schema_fail(r, nullptr, "n%d is listed twice", m.place + 1);
     *(m.learner ? &all->learners : &all->voters) |= 1u << m.place;
     if (snprintf(all->id[m.place], THIRD_PARTY_ID_MAX, "%s", m.id) >= THIRD_PARTY_ID_MAX)
         schema_fail(r, "id", "an id has at most %d bytes", THIRD_PARTY_ID_MAX - 1);
@@ -204,10 +204,11 @@ static int call_list_members(lua_State *L) {
     if (!lua_toboolean(L, 1)) return 0;
     struct schema_reader r = result_reader(L, "list_members");
     r.name = "each member";
-    if (!lua_istable(L, 1) || !lua_list_is_whole(L, 1, lua_rawlen(L, 1), NULL))
-        schema_fail(&r, NULL, "the result must be nil, or a list of { node = NUMBER, id = TEXT, learner = BOOLEAN }");
+    if (!lua_istable(L, 1) || !lua_list_is_whole(L, 1, lua_rawlen(L, 1), nullptr))
+        schema_fail(&r, nullptr,
+                    "the result must be nil, or a list of { node = NUMBER, id = TEXT, learner = BOOLEAN }");
     if (!lua_isnil(L, 2) && !(lua_isinteger(L, 2) && lua_tointeger(L, 2) >= 0))
-        schema_fail(&r, NULL, "the second result must be nil, or a version that is an integer from 0 on");
+        schema_fail(&r, nullptr, "the second result must be nil, or a version that is an integer from 0 on");
     out->version = (uint64_t)lua_tointeger(L, 2);
     for (lua_Integer i = 1; lua_rawgeti(L, 1, i) != LUA_TNIL; i++, lua_pop(L, 1)) read_member(&r, out);
     return 0;
@@ -215,7 +216,7 @@ static int call_list_members(lua_State *L) {
 
 void members_query(struct state *s, uint32_t node, struct third_party_members *out) {
     struct error e;
-    *out = (struct third_party_members){0};
+    *out = (struct third_party_members){};
     state_begin(s, state_now(s) + poll_timeout_ns(s));
     if (state_protect(s, call_list_members, &(struct query){node, out}, &e) == 0) return;
     *out = (struct third_party_members){.mistake = s->mistake};
@@ -266,7 +267,7 @@ struct step {
 /* Takes the two results of a step. It has failed if it returned false, or nil and a reason as failed calls do. */
 static void check_results(lua_State *L) {
     if (lua_toboolean(L, -2) || (lua_isnil(L, -2) && lua_isnil(L, -1))) return;
-    lua_pushstring(L, lua_isnil(L, -1) ? "it returned false" : luaL_tolstring(L, -1, NULL));
+    lua_pushstring(L, lua_isnil(L, -1) ? "it returned false" : luaL_tolstring(L, -1, nullptr));
     lua_getglobal(L, "error"); /* an error that C raises would count as a mistake in the file */
     lua_insert(L, -2);
     lua_call(L, 1, 0);
@@ -302,7 +303,7 @@ static int run_step(struct state *s, const char *name, lua_CFunction body, struc
 }
 
 int step_setup(struct state *s, bool *hopeless, struct error *e) {
-    struct step step = {0};
+    struct step step = {};
     int failed = run_step(s, "setup", call_setup, &step, e);
     *hopeless = failed && step.done;
     return failed;

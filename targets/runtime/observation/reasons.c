@@ -17,7 +17,7 @@
 
 /* Appends the text to the log, unless it is the same as last time. Returns whether the log has it. */
 static bool keep_whole(struct state *s, struct bytes text) {
-    const char *folder = s->cluster ? s->cluster->commands.log_folder : NULL;
+    const char *folder = s->cluster ? s->cluster->commands.log_folder : nullptr;
     uint64_t hash = hash_bytes(text, 0);
     if (s->kept_bytes && hash == s->kept_hash) return true;
     if (!folder || s->kept_bytes >= KEPT_BYTES_MAX) return false;
@@ -61,7 +61,7 @@ struct error reason_on_top(lua_State *L) {
     if (size <= WHOLE_BYTES_MAX) return message_text(text);
 
     struct error out;
-    struct buffer copy = {0};
+    struct buffer copy = {};
     text = secrets_hidden(text, &copy);
     error_set(&out, "%s [...]%s%s", message_text(head_of(text)).text, message_text(tail_of(text)).text,
               keep_whole(state_of(L), text) ? " (the run's " LOG_NAME " has the whole text)" : "");

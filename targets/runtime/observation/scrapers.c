@@ -75,7 +75,7 @@ static void push_scrape_function(lua_State *L, const struct metrics_request *req
     if (lua_getfield(L, LUA_REGISTRYINDEX, SCRAPE_KEY) == LUA_TFUNCTION) return;
     const char *text = embedded_find("targets/runtime/observation/scrape.lua")->text;
     if (luaL_loadbufferx(L, text, strlen(text), "@metrics", "t") != LUA_OK) lua_error(L);
-    luaL_checkstack(L, (int)request->count, NULL);
+    luaL_checkstack(L, (int)request->count, nullptr);
     for (uint32_t i = 0; i < request->count; i++) lua_pushstring(L, request->selectors[i]);
     lua_call(L, (int)request->count, 1);
     lua_pushvalue(L, -1);
@@ -147,8 +147,8 @@ static void *scraper_main(void *ctx) {
     const struct scrapers *all = s->all;
     struct error e = {""};
     if (state_open(&s->state, all->target, all->cluster, all->cancel_fd, &e)) {
-        store_scrape(s, &(struct scrape){0}, &e);
-        return NULL;
+        store_scrape(s, &(struct scrape){}, &e);
+        return nullptr;
     }
 
     uint64_t due_ns = all->start_ns;
@@ -161,7 +161,7 @@ static void *scraper_main(void *ctx) {
         while (due_ns <= state_now(&s->state)) due_ns += all->request->interval_ns;
     } while (state_wait(&s->state, -1, 0, due_ns) != WAIT_CANCELLED);
     state_close(&s->state);
-    return NULL;
+    return nullptr;
 }
 
 struct scrapers *scrapers_start(const struct third_party_target *t, const struct third_party_cluster *c,
@@ -169,7 +169,7 @@ struct scrapers *scrapers_start(const struct third_party_target *t, const struct
     assert(request->count <= METRIC_SERIES_MAX && request->interval_ns > 0);
     struct scrapers *all = xmalloc(sizeof *all);
     *all = (struct scrapers){t, c, request, start_ns, eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
-    pthread_mutex_init(&all->lock, NULL);
+    pthread_mutex_init(&all->lock, nullptr);
     for (uint8_t node = 0; node < third_party_places(c); node++) {
         struct scraper *s = &all->of_node[node];
         *s = (struct scraper){all, node};
@@ -188,7 +188,7 @@ void scrapers_free(struct scrapers *all) {
     for (uint32_t node = 0; node < NODES_MAX; node++) all->of_node[node].state.cancelled = true;
     if (all->cancel_fd >= 0) eventfd_write(all->cancel_fd, 1);
     for (struct scraper *s = all->of_node; s < all->of_node + NODES_MAX; s++) {
-        if (s->has_thread) pthread_join(s->thread, NULL);
+        if (s->has_thread) pthread_join(s->thread, nullptr);
         state_close(&s->state); /* a simulated scraper never resumes */
     }
 
@@ -209,8 +209,8 @@ void scrapers_take(struct scrapers *all, struct metric_points *out) {
 
 /* Faults make scrapes fail, so a failure is worth a note only if the node has never answered. */
 static char *describe_failures(const struct scrapers *all, uint32_t nodes) {
-    struct buffer text = {0};
-    const char *first = NULL;
+    struct buffer text = {};
+    const char *first = nullptr;
     EACH_PLACE(node, nodes) {
         const struct scraper *s = &all->of_node[node];
         const char *why = s->has_answered ? s->flaw.text : s->failure.text;
@@ -223,7 +223,7 @@ static char *describe_failures(const struct scrapers *all, uint32_t nodes) {
 }
 
 static char *describe_unmatched(const struct scrapers *all) {
-    struct buffer text = {0};
+    struct buffer text = {};
     for (uint32_t i = 0; i < all->request->count; i++)
         if (!(all->matched >> i & 1))
             buffer_printf(&text, "%s%s", text.size ? ", " : "no node reported these series of `metrics`: ",

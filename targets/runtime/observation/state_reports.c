@@ -37,7 +37,7 @@ struct report_reader {
 /* Keeps the first reason why a value, which is on top of the stack, was ignored. */
 static void ignore(const struct report_reader *r, const char *field, const char *why) {
     if (*r->out->ignored) return;
-    const char *value = lua_isstring(r->L, -1) ? luaL_tolstring(r->L, -1, NULL) : NULL;
+    const char *value = lua_isstring(r->L, -1) ? luaL_tolstring(r->L, -1, nullptr) : nullptr;
     if (value) {
         snprintf(r->out->ignored, sizeof r->out->ignored, "harrow ignores `%s`: %.40s %s", field,
                  message_on_top(r->L).text, why);
@@ -176,7 +176,7 @@ void state_report_read(lua_State *L, const struct third_party_cluster *c, const 
     const struct report_reader r = {L, c, services, out};
     struct node_state *s = &out->state;
     *out = (struct state_report){.state.node = (uint8_t)node};
-    luaL_checkstack(L, 8, NULL);
+    luaL_checkstack(L, 8, nullptr);
 
     take_role(&r);
     take_number(&r, "term", STATE_TERM, &s->term);
@@ -227,7 +227,7 @@ static int read_object(lua_State *L) {
  * they show that the line is meant as a report. */
 static struct bytes after_key(struct bytes line) {
     const uint8_t *end = line.data + line.size, *key = line.data;
-    struct bytes loose = {0};
+    struct bytes loose = {};
     for (; (key = memmem(key, (size_t)(end - key), STATE_LINE_KEY, strlen(STATE_LINE_KEY))); key++) {
         const uint8_t *name_end = key + strlen(STATE_LINE_KEY), *at = name_end;
         while (at < end && *at && strchr("\"'\\ ", *at)) at++;

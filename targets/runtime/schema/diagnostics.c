@@ -41,7 +41,7 @@ void target_warn(lua_State *L, const char *place, const char *text) {
 }
 
 const char *third_party_warning(const struct third_party_target *t, size_t number) {
-    const char *text = NULL;
+    const char *text = nullptr;
     pthread_mutex_lock(&warnings_lock);
     for (size_t i = 0; t && i < warnings_count && !text; i++)
         if (warnings[i].file == t->hash && number-- == 0) text = warnings[i].text;
@@ -57,7 +57,7 @@ void target_refuse(lua_State *L, const char *text) {
 
 const char *third_party_refusal(const struct third_party_target *t) {
     pthread_mutex_lock(&warnings_lock);
-    const char *text = t && refusal.file == t->hash ? refusal.text : NULL;
+    const char *text = t && refusal.file == t->hash ? refusal.text : nullptr;
     pthread_mutex_unlock(&warnings_lock);
     return text;
 }
@@ -82,7 +82,7 @@ void report_in_file(const struct schema_reader *r, const char *field, const char
     struct schema_path root = {.name = function};
     report_at(r->L,
               line ? lua_pushfstring(r->L, "%s:%d: ", t->file_name, line)
-                   : field_place(r, function ? &root : NULL, field),
+                   : field_place(r, function ? &root : nullptr, field),
               text, fatal);
 }
 

@@ -26,7 +26,7 @@ static const struct step_feature {
     {"revision", STEP_BIT(REVISION) | STEP_BIT(RANGE), STEP_BIT(REVISION) | HISTORY_STEPS},
     {"grant", STEP_BIT(GRANT), LEASE_STEPS | LOCK_STEPS},
     {"lock", STEP_BIT(LOCK), LOCK_STEPS},
-    {NULL},
+    {},
 };
 
 bool third_party_is_assumed(const char *feature) {
@@ -43,7 +43,7 @@ static uint32_t feature_bit(const char *name) {
 
 void lacks_read(const struct schema_reader *r, void *mask) {
     for (lua_pushnil(r->L); lua_next(r->L, -2); lua_pop(r->L, 2)) {
-        const char *name = luaL_tolstring(r->L, -1, NULL);
+        const char *name = luaL_tolstring(r->L, -1, nullptr);
         if (!feature_bit(name))
             schema_fail(
                 r, r->field,
@@ -57,7 +57,7 @@ void lacks_read(const struct schema_reader *r, void *mask) {
 
 void steps_read(const struct schema_reader *r, void *mask) {
     for (lua_pushnil(r->L); lua_next(r->L, -2); lua_pop(r->L, 2)) {
-        const char *name = luaL_tolstring(r->L, -1, NULL);
+        const char *name = luaL_tolstring(r->L, -1, nullptr);
         if (!step_named(name))
             schema_fail(r, r->field, "'steps' must list steps of a transaction, such as read and write, but not '%s'%s",
                         name, did_you_mean(r->L, name, step_names, TXN_STEPS));

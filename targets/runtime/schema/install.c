@@ -31,12 +31,12 @@ static const struct schema_field install_fields[] = {
     {"also_needs", WORDS(needs)},
     {"test_command", WORDS(test), .low = 1},
     {"hint", SCHEMA_STRING, SCHEMA_AT(struct install, hint)},
-    {NULL},
+    {},
 };
 
 void install_check_fields(const struct schema_reader *r, void *unused) {
     static const struct schema_field row = {"install", SCHEMA_TABLE, .fields = install_fields};
-    if (!lua_isfunction(r->L, -1)) schema_read_value(r, &row, &(struct install){0});
+    if (!lua_isfunction(r->L, -1)) schema_read_value(r, &row, &(struct install){});
 }
 
 static int read_install(lua_State *L) {
@@ -56,7 +56,7 @@ struct install *install_read(const struct third_party_target *t, const char *spe
     third_party_settings_free(settings);
     if (!failed) return in;
     install_free(in);
-    return NULL;
+    return nullptr;
 }
 
 void install_free(struct install *in) {
@@ -99,7 +99,7 @@ const char *install_missing(struct install *in) {
         error_set(&in->missing, "%s%s%s%s%s", why.text, in->package ? ": apt-get install " : "",
                   in->package ? in->package : "", in->hint ? "; " : "", in->hint ? in->hint : "");
     in->is_checked = true;
-    return *in->missing.text ? in->missing.text : NULL;
+    return *in->missing.text ? in->missing.text : nullptr;
 }
 
 json_t *install_program(struct install *in) {
@@ -115,19 +115,19 @@ int install_try_program(struct install *in, struct error *e) {
 
 /* Returns the match with the highest version number, or NULL. The caller frees it. */
 static char *find_newest(const char *pattern) {
-    glob_t matches = {0};
-    const char *newest = NULL;
-    size_t count = glob(pattern, 0, NULL, &matches) ? 0 : matches.gl_pathc;
+    glob_t matches = {};
+    const char *newest = nullptr;
+    size_t count = glob(pattern, 0, nullptr, &matches) ? 0 : matches.gl_pathc;
     for (size_t i = 0; i < count; i++)
         if (!newest || strverscmp(matches.gl_pathv[i], newest) > 0) newest = matches.gl_pathv[i];
-    char *path = newest ? xstrdup(newest) : NULL;
+    char *path = newest ? xstrdup(newest) : nullptr;
     globfree(&matches);
     return path;
 }
 
 /* Looks in each folder of PATH in turn for the arguments that are names. Sets *argument to the one that it found. */
 static char *find_in_path(lua_State *L, int *argument) {
-    char *folders = xformat("%s:" SBIN_FOLDERS, program_path()), *rest = folders, *path = NULL;
+    char *folders = xformat("%s:" SBIN_FOLDERS, program_path()), *rest = folders, *path = nullptr;
     for (const char *folder; !path && (folder = strsep(&rest, ":"));)
         for (int i = 1; !path && i <= lua_gettop(L); i++) {
             const char *name = lua_tostring(L, *argument = i);
@@ -141,13 +141,13 @@ static char *find_on_machine(lua_State *L, int *argument) {
     char *path = find_in_path(L, argument);
     for (int i = 1; !path && i <= lua_gettop(L); i++)
         if (strchr(lua_tostring(L, i), '/')) path = find_newest(lua_tostring(L, *argument = i));
-    char *real = path ? realpath(path, NULL) : NULL;
+    char *real = path ? realpath(path, nullptr) : nullptr;
     free(path);
     return real;
 }
 
 static char *find_newest_in_image(const struct container_image *image, const char *pattern) {
-    struct buffer whole = {0};
+    struct buffer whole = {};
     for (const char *at = image->root; *at; at++) buffer_printf(&whole, "%s%c", strchr("*?[\\", *at) ? "\\" : "", *at);
     buffer_printf(&whole, "%s", pattern);
     char *match = find_newest((const char *)whole.data);
@@ -158,10 +158,10 @@ static char *find_newest_in_image(const struct container_image *image, const cha
 }
 
 static char *find_in_image(lua_State *L, const struct container_image *image, int *argument) {
-    char *real = NULL;
+    char *real = nullptr;
     for (int i = 1; !real && i <= lua_gettop(L); i++) {
         const char *name = lua_tostring(L, *argument = i);
-        char *path = strchr(name, '/') ? NULL : image_find_program(image, name, NULL, NULL);
+        char *path = strchr(name, '/') ? nullptr : image_find_program(image, name, nullptr, nullptr);
         if (path) real = image_resolve(image, path);
         free(path);
     }
@@ -185,7 +185,7 @@ int os_find(lua_State *L) {
     int count = lua_gettop(L), argument = 0;
     for (int i = 1; i == 1 || i <= count; i++) luaL_checkstring(L, i);
     char *path = c && c->image ? find_in_image(L, c->image, &argument) : find_on_machine(L, &argument);
-    bool found = lua_pushstring(L, path) != NULL;
+    bool found = lua_pushstring(L, path) != nullptr;
     free(path);
     if (found) lua_pushvalue(L, argument);
     return 1 + found;
@@ -196,7 +196,7 @@ int os_find(lua_State *L) {
 static const char *ask_version(const char *const *argv) {
     static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
     static json_t *answers;
-    struct buffer key = {0};
+    struct buffer key = {};
     for (const char *const *word = argv; *word; word++) buffer_printf(&key, "%zu:%s", strlen(*word), *word);
     buffer_append(&key, "", 1);
 
@@ -224,7 +224,7 @@ int os_version(lua_State *L) {
     luaL_checkstring(L, 1);
     const char **argv = lua_newuserdatauv(L, ((size_t)count + 1) * sizeof *argv, 0);
     for (int i = 0; i < count; i++) argv[i] = luaL_checkstring(L, i + 1);
-    argv[count] = NULL;
-    lua_pushstring(L, c && c->image ? NULL : ask_version(argv));
+    argv[count] = nullptr;
+    lua_pushstring(L, c && c->image ? nullptr : ask_version(argv));
     return 1;
 }

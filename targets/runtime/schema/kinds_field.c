@@ -24,7 +24,7 @@ static const struct schema_field kind_fields[] = {
     {"nodes", SCHEMA_INTEGER, SCHEMA_AT(struct node_kind, nodes), .low = 1, .high = MEMBERS_MAX},
     {"serves", SCHEMA_BOOLEAN, SCHEMA_AT(struct node_kind, not_serving), .read = read_negated},
     {"after", SCHEMA_STRING, SCHEMA_AT(struct node_kind, after)},
-    {NULL},
+    {},
 };
 static const struct schema_field kind_item = {.type = SCHEMA_TABLE, .fields = kind_fields};
 
@@ -33,9 +33,9 @@ void kinds_read(const struct schema_reader *r, void *kinds) {
         .type = SCHEMA_LIST, .item_size = sizeof(struct node_kind), .item = &kind_item, .low = 1, .high = SERVICES_MAX};
     struct kinds *out = kinds;
     struct services *all = &out->smallest;
-    const struct node_kind *kind = NULL;
+    const struct node_kind *kind = nullptr;
     for (schema_read_value(r, &list, &kind); kind->name; kind++) {
-        const struct service *after = kind->after ? service_named(all, kind->after) : NULL;
+        const struct service *after = kind->after ? service_named(all, kind->after) : nullptr;
         uint32_t first = services_size(all), count = kind->nodes ? kind->nodes : 1;
         if (!is_short_name(kind->name) || service_named(all, kind->name))
             schema_fail(r, r->field, "kinds: each kind needs a name of its own, of " SHORT_NAME_RULE);

@@ -60,9 +60,9 @@ struct logs {                     /* the field `logs`, while it is being read */
 };
 
 static void add_pattern(const struct schema_reader *r, struct log_patterns *all, struct log_pattern p) {
-    if (all->count == LOG_PATTERNS_MAX) schema_fail(r, NULL, "there are more than %u patterns", LOG_PATTERNS_MAX);
+    if (all->count == LOG_PATTERNS_MAX) schema_fail(r, nullptr, "there are more than %u patterns", LOG_PATTERNS_MAX);
     if (!*p.pattern || !is_well_formed(p.pattern))
-        schema_fail(r, NULL, "\"%s\" is not a Lua pattern; write %% before ( ) [ and %%", p.pattern);
+        schema_fail(r, nullptr, "\"%s\" is not a Lua pattern; write %% before ( ) [ and %%", p.pattern);
     all->items[all->count++] = p;
 }
 
@@ -124,12 +124,12 @@ static const struct schema_field logs_fields[] = {
     {"failures", SCHEMA_TABLE, .read = read_failures},
     {"moments", SCHEMA_MAP, SCHEMA_COUNTED_ITEMS(struct logs, moments), .item = &text_item},
     {"change_moments", SCHEMA_MAP, SCHEMA_COUNTED_ITEMS(struct logs, change_moments), .item = &text_item},
-    {NULL},
+    {},
 };
 
 void logs_read(const struct schema_reader *outer, void *patterns) {
     struct schema_reader r = *outer;
-    struct logs logs = {*third_party_log_patterns(NULL)};
+    struct logs logs = {*third_party_log_patterns(nullptr)};
     r.what = r.outer = "logs";
     schema_read(&r, logs_fields, &logs);
     for (size_t i = 0; i < logs.moments_count; i++) {
@@ -140,7 +140,7 @@ void logs_read(const struct schema_reader *outer, void *patterns) {
         const struct third_party_text *m = &logs.change_moments[i];
         for (size_t other = 0; other < logs.moments_count; other++)
             if (strcmp(logs.moments[other].name, m->name) == 0)
-                schema_fail(&r, NULL, "\"%s\" is in both moments and change_moments; remove one", m->name);
+                schema_fail(&r, nullptr, "\"%s\" is in both moments and change_moments; remove one", m->name);
         add_pattern(&r, &logs.patterns,
                     (struct log_pattern){LOG_MOMENT, (const char *)m->text.data, m->name, .of_change = true});
     }
@@ -168,7 +168,7 @@ struct log_matcher *log_matcher_new(const struct third_party_target *t, struct e
     lua_State *L = luaL_newstate();
     if (!L) {
         error_set(e, "not enough memory for a Lua state");
-        return NULL;
+        return nullptr;
     }
     luaL_requiref(L, LUA_STRLIBNAME, luaopen_string, false);
     lua_getfield(L, 1, "find");

@@ -61,7 +61,7 @@ static const struct schema_field program_fields[] = {
     {"args", SCHEMA_LIST, ARGS},
     {"env", SCHEMA_MAP, ITEMS(env), .item = &text_item},
     {"ready", SCHEMA_FUNCTION, SCHEMA_AT(struct result, has_ready)},
-    {NULL},
+    {},
 };
 static const struct schema_field program_item = {.type = SCHEMA_TABLE, .fields = program_fields};
 
@@ -99,7 +99,7 @@ static const struct schema_field program_item = {.type = SCHEMA_TABLE, .fields =
  *| @option subpath string -- for a volume or a named tmpfs of a pod: the file or directory in it that is mounted. A
  *|   missing directory is created */
 static const char *const mount_types[] = {
-    [MOUNT_VOLUME] = "volume", [MOUNT_BIND] = "bind", [MOUNT_TMPFS] = "tmpfs", [MOUNT_TEXT] = "text", NULL};
+    [MOUNT_VOLUME] = "volume", [MOUNT_BIND] = "bind", [MOUNT_TMPFS] = "tmpfs", [MOUNT_TEXT] = "text", nullptr};
 static const struct schema_field mount_fields[] = {
     {"type", SCHEMA_CHOICE, SCHEMA_AT(struct container_mount, type), .choices = mount_types, .required = true},
     {"source", SCHEMA_STRING, SCHEMA_AT(struct container_mount, source)},
@@ -110,7 +110,7 @@ static const struct schema_field mount_fields[] = {
     {"mode", SCHEMA_INTEGER, SCHEMA_AT(struct container_mount, mode), .low = 0400, .high = 0777},
     {"ephemeral", SCHEMA_BOOLEAN, SCHEMA_AT(struct container_mount, ephemeral)},
     {"subpath", SCHEMA_STRING, SCHEMA_AT(struct container_mount, subpath)},
-    {NULL},
+    {},
 };
 static const struct schema_field mount_item = {.type = SCHEMA_TABLE, .fields = mount_fields};
 
@@ -140,7 +140,7 @@ static const struct schema_field container_fields[] = {
     {"stop_signal", SCHEMA_TEXT, SCHEMA_AT(struct result, stop_signal)},
     {"stdin_open", SCHEMA_BOOLEAN, SCHEMA_AT(struct result, stdin_open)},
     {"mounts", SCHEMA_LIST, ITEMS(mounts), .item = &mount_item, .high = CONTAINER_MOUNTS_MAX},
-    {NULL},
+    {},
 };
 static const struct schema_field container_item = {.type = SCHEMA_TABLE, .fields = container_fields};
 
@@ -194,7 +194,7 @@ static const struct schema_field node_fields[] = {
     {"stdin_open", SCHEMA_BOOLEAN, SCHEMA_AT(struct result, stdin_open)},
     {"groups", SCHEMA_LIST, SCHEMA_ITEMS(struct result, groups), .item = &word_item},
     {"mounts", SCHEMA_LIST, ITEMS(mounts), .item = &mount_item, .high = CONTAINER_MOUNTS_MAX},
-    {NULL},
+    {},
 };
 
 /*| @type PrepareCommand [target-files/target-steps]
@@ -203,7 +203,7 @@ static const struct schema_field node_fields[] = {
  *| @option stdin string -- its standard input */
 static const struct schema_field step_fields[] = {
     {"stdin", SCHEMA_TEXT, SCHEMA_AT(struct third_party_step, input)},
-    {NULL},
+    {},
 };
 static const struct schema_field step_item = {.type = SCHEMA_LIST,
                                               SCHEMA_ITEMS(struct third_party_step, argv),
@@ -225,7 +225,7 @@ static const struct schema_field prepare_fields[] = {
     {"files", SCHEMA_MAP, ITEMS(files), .item = &text_item},
     {"env", SCHEMA_MAP, ITEMS(env), .item = &text_item},
     {"copy", SCHEMA_ANY}, /* see read_copy */
-    {NULL},
+    {},
 };
 
 /* Calls the function, and returns a reader of its result that allocates in `memory`. */
@@ -247,7 +247,7 @@ void *join_variables(const struct schema_reader *r, const struct third_party_tex
         const char *text = lua_pushfstring(r->L, "%s=%s", name, (const char *)variables[i].text.data);
         env[i] = arena_copy(r->memory, text, strlen(text) + 1);
     }
-    env[count] = NULL;
+    env[count] = nullptr;
     return env;
 }
 
@@ -305,7 +305,7 @@ static void take_entry_point(const struct schema_reader *r, const struct result 
     size_t first = count_words(image->entrypoint), rest = count_words(args) + 1;
     out->argv = memcpy(arena_alloc(r->memory, (first + rest) * sizeof *args), image->entrypoint, first * sizeof *args);
     memcpy(out->argv + first, args, rest * sizeof *args);
-    if (!*out->argv) schema_fail(r, NULL, "the image has no entry point or command, so argv must name a program");
+    if (!*out->argv) schema_fail(r, nullptr, "the image has no entry point or command, so argv must name a program");
     out->directory = image->directory;
 }
 
@@ -314,7 +314,7 @@ static void take_program(const struct schema_reader *r, const struct result *fro
     if (image && from->argv && from->args) schema_fail(r, "args", "give either argv, or args for the entry point");
     out->argv = from->argv;
     if (image && !from->argv) take_entry_point(r, from, image, out);
-    if (!out->argv) schema_fail(r, NULL, "argv must be a list of the program and its arguments");
+    if (!out->argv) schema_fail(r, nullptr, "argv must be a list of the program and its arguments");
     out->name = from->name;
     out->has_ready = from->has_ready;
     out->has_own_command = from->argv;
@@ -323,14 +323,14 @@ static void take_program(const struct schema_reader *r, const struct result *fro
 }
 
 static void take_programs(const struct schema_reader *r, const struct result *from, struct third_party_command *out) {
-    if (from->argv || from->env) schema_fail(r, NULL, "with programs, write argv and env into each program");
+    if (from->argv || from->env) schema_fail(r, nullptr, "with programs, write argv and env into each program");
     out->programs = arena_alloc(r->memory, from->programs_count * sizeof *out->programs);
     for (size_t i = 0; i < from->programs_count; i++) {
         const char *name = from->programs[i].name;
-        if (!is_short_name(name)) schema_fail(r, NULL, "each program needs a name of " SHORT_NAME_RULE);
+        if (!is_short_name(name)) schema_fail(r, nullptr, "each program needs a name of " SHORT_NAME_RULE);
         for (size_t other = 0; other < i; other++)
             if (strcmp(from->programs[other].name, name) == 0)
-                schema_fail(r, NULL, "two programs have the name '%s'", name);
+                schema_fail(r, nullptr, "two programs have the name '%s'", name);
         out->programs[i] = (struct third_party_command){.image = out->image};
         take_program(r, &from->programs[i], &out->programs[i]);
     }
@@ -374,7 +374,7 @@ static void check_mount(const struct schema_reader *r, struct container_mount *m
         fnmatch("[[:alnum:]_]*([[:alnum:]_.-])", m->source, FNM_EXTMATCH) != 0)
         schema_fail(r, "mounts", "mounts: '%s' is not the name of a volume; for a path, write type = \"bind\"",
                     m->source);
-    if ((m->type == MOUNT_TEXT) != (m->content.data != NULL))
+    if ((m->type == MOUNT_TEXT) != (m->content.data != nullptr))
         schema_fail(r, "mounts", "mounts: at %s, give both type = \"text\" and `content`, or neither", given);
     if (m->mode && !m->content.data) schema_fail(r, "mounts", "mounts: at %s, `mode` needs type = \"text\"", given);
     if (m->from) check_volume_origin(r, m);
@@ -474,7 +474,7 @@ struct command_query {
 static int read_command(lua_State *L) {
     const struct command_query *q = lua_touserdata(L, 1);
     struct schema_reader r = call_for_node(L, q->function, q->node, &q->out->memory);
-    struct result result = {0};
+    struct result result = {};
     schema_read(&r, node_fields, &result);
     bool is_pod = third_party_pod(state_of(L)->target, q->node);
     if (result.init_count && !is_pod) schema_fail(&r, "init", "init containers need a service with the field `pod`");
@@ -496,8 +496,8 @@ static int read_command(lua_State *L) {
 static int get_command(struct third_party_target *t, const struct third_party_cluster *c, const char *function,
                        uint32_t node, struct third_party_command *out, struct error *e) {
     assert(node < c->size && node < MEMBERS_MAX);
-    *out = (struct third_party_command){0};
-    if (state_run(t, c, NULL, read_command, &(struct command_query){function, node, out, true}, e) == 0) return 0;
+    *out = (struct third_party_command){};
+    if (state_run(t, c, nullptr, read_command, &(struct command_query){function, node, out, true}, e) == 0) return 0;
     third_party_command_free(out);
     return -1;
 }
@@ -514,7 +514,7 @@ int third_party_restore_command(struct third_party_target *t, const struct third
 
 void third_party_command_free(struct third_party_command *c) {
     arena_free(&c->memory);
-    *c = (struct third_party_command){0};
+    *c = (struct third_party_command){};
 }
 
 /* Makes up a cluster, and gets the commands of its nodes with `read`. Errors are left to the runs. Returns the settings
@@ -522,7 +522,7 @@ void third_party_command_free(struct third_party_command *c) {
 static char **imagine_cluster(const struct third_party_target *t, const char *spec, uint32_t size, lua_CFunction read,
                               struct third_party_cluster *c, struct third_party_command nodes[NODES_MAX]) {
     struct error ignored;
-    struct state s = {0};
+    struct state s = {};
     char **settings = third_party_settings(t, spec, &ignored);
     *c = (struct third_party_cluster){.size = size, .settings = (const char *const *)settings};
     for (uint32_t i = 0; i < size; i++) {
@@ -533,7 +533,7 @@ static char **imagine_cluster(const struct third_party_target *t, const char *sp
     s.io_refusal = NO_IO_WHILE_PREPARING;
     for (uint32_t i = 0; i < size; i++) {
         state_begin(&s, state_now(&s) + THIRD_PARTY_LOAD_NS);
-        (void)state_protect(&s, read, &(struct command_query){"node", i, &nodes[i]}, NULL);
+        (void)state_protect(&s, read, &(struct command_query){"node", i, &nodes[i]}, nullptr);
     }
     state_close(&s);
     return settings;
@@ -544,7 +544,7 @@ static int read_pod_images(lua_State *L) {
     const struct command_query *q = lua_touserdata(L, 1);
     if (!third_party_pod(state_of(L)->target, q->node)) return 0;
     struct schema_reader r = call_for_node(L, q->function, q->node, &q->out->memory);
-    struct result result = {0};
+    struct result result = {};
     schema_read(&r, node_fields, &result);
     q->out->init = arena_alloc(r.memory, (result.init_count + result.sidecars_count) * sizeof *q->out->init);
     for (size_t i = 0; i < result.init_count; i++)
@@ -556,7 +556,7 @@ static int read_pod_images(lua_State *L) {
 
 int third_party_load_pod_images(const struct third_party_target *t, const char *spec, struct error *e) {
     struct third_party_cluster c;
-    struct third_party_command nodes[NODES_MAX] = {0};
+    struct third_party_command nodes[NODES_MAX] = {};
     uint32_t size = services_size(&t->services);
     bool failed = false;
     third_party_settings_free(imagine_cluster(t, spec, size, read_pod_images, &c, nodes));
@@ -569,7 +569,7 @@ bool third_party_outline(const struct third_party_target *t, const char *spec, u
                          struct third_party_outline out[NODES_MAX]) {
     struct services parts;
     struct third_party_cluster c;
-    struct third_party_command nodes[NODES_MAX] = {0};
+    struct third_party_command nodes[NODES_MAX] = {};
     struct error unused;
     if (third_party_check_size(t, size, &unused) || third_party_divide(t, size, &parts, &unused)) return false;
     third_party_settings_free(imagine_cluster(t, spec, size, read_command, &c, nodes));
@@ -585,8 +585,8 @@ bool third_party_outline(const struct third_party_target *t, const char *spec, u
 void third_party_each_command(const struct third_party_target *t, const char *spec, uint32_t size,
                               third_party_command_visitor *visit, void *ctx) {
     struct third_party_cluster c;
-    struct third_party_command nodes[NODES_MAX] = {0};
-    struct third_party_preparation prepared[NODES_MAX] = {0};
+    struct third_party_command nodes[NODES_MAX] = {};
+    struct third_party_preparation prepared[NODES_MAX] = {};
     char **settings = imagine_cluster(t, spec, size, read_command, &c, nodes);
     if (third_party_has(t, TARGET_PREPARE))
         (void)third_party_preparations(t, &c, first_nodes(size), prepared, &(struct error){""});
@@ -645,7 +645,7 @@ static int read_preparations(lua_State *L) {
     for (struct prepare_query *q = lua_touserdata(L, 1); q->node < q->end; q->node++, lua_settop(L, 1)) {
         struct third_party_preparation *p = &q->all[q->node];
         struct schema_reader r = call_for_node(L, "prepare", q->node, &p->memory);
-        struct result result = {0};
+        struct result result = {};
         if (!lua_toboolean(L, -1)) continue;
         schema_read(&r, prepare_fields, &result);
         p->given = true;
@@ -669,7 +669,7 @@ int third_party_preparations(const struct third_party_target *t, const struct th
 
 int third_party_joining_preparation(const struct third_party_target *t, const struct third_party_cluster *c,
                                     uint32_t node, struct third_party_preparation *out, struct error *e) {
-    struct third_party_preparation all[NODES_MAX] = {0};
+    struct third_party_preparation all[NODES_MAX] = {};
     int failed = third_party_preparations(t, c, 1u << node, all, e);
     *out = all[node];
     return failed;

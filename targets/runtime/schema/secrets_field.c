@@ -53,7 +53,7 @@ static size_t add_value(struct third_party_target *t, const char *key, struct by
 
 static size_t add_file(struct third_party_target *t, const char *key, const char *name) {
     char *path = *name == '/' ? xstrdup(name) : xformat("%s/%s", t->folder, name);
-    struct buffer content = {0};
+    struct buffer content = {};
     size_t outcome = UNREADABLE;
     if (file_read(path, FILE_BYTES_MAX, &content) == 0 && content.size <= FILE_BYTES_MAX)
         outcome = add_value(t, key, bytes_of(content.data, content.size));
@@ -64,7 +64,7 @@ static size_t add_file(struct third_party_target *t, const char *key, const char
 
 /* Adds the item on top of the stack, and pops it. Its key is below it. */
 static size_t add_item(const struct schema_reader *r, struct third_party_target *t) {
-    const char *key = luaL_tolstring(r->L, -2, NULL);
+    const char *key = luaL_tolstring(r->L, -2, nullptr);
     lua_insert(r->L, -2);
     bool is_file = lua_istable(r->L, -1);
     if (is_file) lua_getfield(r->L, -1, "file");
@@ -78,7 +78,7 @@ static size_t add_item(const struct schema_reader *r, struct third_party_target 
 }
 
 static void warn(lua_State *L, const char *warning, char **names, size_t count) {
-    struct buffer text = {0};
+    struct buffer text = {};
     qsort(names, count, sizeof *names, order_strings);
     for (size_t i = 0; i < count; i++) buffer_printf(&text, "%s%s %s", i ? "" : warning, i ? "," : ":", names[i]);
     target_warn(L, lua_pushfstring(L, "%s: ", state_of(L)->target->file_name), buffer_text(&text));
@@ -112,11 +112,11 @@ void secrets_read(const struct schema_reader *r, void *target) {
     for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) total++;
 
     char **names[OUTCOMES];
-    size_t counts[OUTCOMES] = {0};
+    size_t counts[OUTCOMES] = {};
     for (size_t i = 0; i < OUTCOMES; i++) names[i] = arena_alloc(r->memory, (total + 1) * sizeof **names);
     for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 2)) {
         size_t outcome = add_item(r, target);
-        const char *prefix = lua_type(L, -1) == LUA_TSTRING ? "" : "item ", *key = luaL_tolstring(L, -1, NULL);
+        const char *prefix = lua_type(L, -1) == LUA_TSTRING ? "" : "item ", *key = luaL_tolstring(L, -1, nullptr);
         const char *name = lua_pushfstring(L, "%s%s", prefix, key);
         names[outcome][counts[outcome]++] = arena_copy(r->memory, name, strlen(name) + 1);
     }

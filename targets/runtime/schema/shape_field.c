@@ -48,12 +48,12 @@ static void read_nodes(const struct schema_reader *r, void *mask) {
         lua_Integer number = lua_tointeger(L, -1);
         if (!lua_isnumber(L, -1))
             schema_fail(r, r->field, "%s has '%s'; write the number of a node, such as 1", r->name,
-                        luaL_tolstring(L, -1, NULL));
+                        luaL_tolstring(L, -1, nullptr));
         if (number < 1 || number > (lua_Integer)size)
             schema_fail(r, r->field,
                         "%s has %s, but the nodes of this cluster have the numbers 1 to %u; set `nodes`, "
                         "or make `shape` a function of the cluster",
-                        r->name, luaL_tolstring(L, -1, NULL), size);
+                        r->name, luaL_tolstring(L, -1, nullptr), size);
         *(uint32_t *)mask |= 1u << (number - 1);
     }
 }
@@ -70,7 +70,7 @@ static void read_duty(const struct schema_reader *r, void *member) {
         schema_fail(r, r->field, "%s must be \"all\", \"any\" or a list of nodes", r->name);
 }
 
-static const char *const leader_counts[] = {"none", "one", "any", NULL};
+static const char *const leader_counts[] = {"none", "one", "any", nullptr};
 
 static void read_leaders(const struct schema_reader *r, void *choice) {
     *(uint8_t *)choice += LEADERS_NONE;
@@ -97,7 +97,7 @@ static const struct schema_field group_fields[] = {
     {"leaders", SCHEMA_CHOICE, AT(leaders), .choices = leader_counts, .read = read_leaders},
     {"serves", SCHEMA_ANY, AT(serves), .read = read_duty},
     {"serves_reads", SCHEMA_ANY, AT(serves_reads), .read = read_duty},
-    {NULL},
+    {},
 };
 static const struct schema_field group_item = {.type = SCHEMA_TABLE, .fields = group_fields};
 
@@ -122,7 +122,7 @@ static const struct schema_field shape_fields[] = {
     {"groups", SCHEMA_LIST, SCHEMA_COUNTED_ITEMS(struct written_shape, groups), .item = &group_item, .low = 1,
      .high = SHAPE_GROUPS_MAX},
     {"group_of", SCHEMA_FUNCTION, SCHEMA_AT(struct written_shape, has_keys)},
-    {NULL},
+    {},
 };
 
 static int find_group(const struct shape *s, const char *name) {
@@ -162,7 +162,7 @@ static void add_group(const struct schema_reader *r, const struct written_group 
         schema_fail(r, own->nodes ? "groups" : "quorum", "a quorum of %u is impossible with %u voter%s", g.quorum,
                     voters, plural(voters));
     if (state_of(r->L)->cluster->spares && group_is_fixed(&g))
-        schema_fail(r, NULL,
+        schema_fail(r, nullptr,
                     "`groups`, `voters`, `quorum` and `required` are fixed, but this scenario changes the membership; "
                     "remove them, so that harrow uses `list_members`");
     s->groups[s->count++] = g;
@@ -178,8 +178,9 @@ static int read_shape(lua_State *L) {
     if (lua_isnil(L, -1)) return 0;
 
     struct schema_reader r = result_reader(L, "shape");
-    struct written_shape written = {0};
-    if (!lua_istable(L, -1)) schema_fail(&r, NULL, "expected a table such as { leaders = \"one\", serves = \"all\" }");
+    struct written_shape written = {};
+    if (!lua_istable(L, -1))
+        schema_fail(&r, nullptr, "expected a table such as { leaders = \"one\", serves = \"all\" }");
     schema_read(&r, shape_fields, &written);
     if (written.has_keys && !written.groups) schema_fail(&r, GROUP_OF, "`group_of` needs `groups`");
     if (!written.groups) add_group(&r, &written.defaults, &written.defaults, s);
@@ -202,14 +203,14 @@ static void close_reader(struct declared_shape *d) {
     state_close(&d->reader->state);
     third_party_settings_free(d->reader->settings);
     free(d->reader);
-    d->reader = NULL;
+    d->reader = nullptr;
 }
 
 int declared_shape_open(struct declared_shape *d, const struct third_party_target *t, const char *spec, uint32_t size,
                         uint32_t spares, struct error *e) {
     assert(!d->reader && !d->shape.count);
     if (!t || !t->has_shape) return 0;
-    if (third_party_divide(t, size, &(struct services){0}, e)) return -1;
+    if (third_party_divide(t, size, &(struct services){}, e)) return -1;
 
     struct shape_reader *r = d->reader = xcalloc(1, sizeof *r);
     r->settings = third_party_settings(t, spec, e);
@@ -246,7 +247,7 @@ static int call_group_of(lua_State *L) {
     lua_pushvalue(L, -2);
     lua_call(L, 1, 1);
 
-    const char *name = luaL_tolstring(L, -1, NULL);
+    const char *name = luaL_tolstring(L, -1, nullptr);
     struct schema_reader r = result_reader(L, "shape");
     q->group = find_group(q->shape, name);
     if (q->group < 0)

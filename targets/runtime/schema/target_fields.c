@@ -31,7 +31,7 @@ static void read_presence(const struct schema_reader *r, void *flag) {
 
 static void read_warnings(const struct schema_reader *r, void *unused) {
     static const struct schema_field list = {.type = SCHEMA_LIST, .item_size = sizeof(char *), .item = &word_item};
-    char **texts = NULL;
+    char **texts = nullptr;
     schema_read_value(r, &list, &texts);
     const char *place = lua_pushfstring(r->L, "%s: ", state_of(r->L)->target->file_name);
     for (; *texts; texts++) target_warn(r->L, place, *texts);
@@ -51,14 +51,14 @@ static const struct schema_field coverage_fields[] = {
     {"libraries", PATTERNS(libraries)},
     {"include", PATTERNS(include)},
     {"exclude", PATTERNS(exclude)},
-    {NULL},
+    {},
 };
 
 const struct schema_field target_fields[] = {
 #define TARGET_FIELD(constant, ...) {__VA_ARGS__},
 #include "targets/runtime/target_fields.def"
 #undef TARGET_FIELD
-    {NULL},
+    {},
 };
 
 static void list_defined_fields(const struct schema_reader *r, struct third_party_target *t) {

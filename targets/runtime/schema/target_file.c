@@ -68,7 +68,7 @@ static int read_target(lua_State *L) {
 
 /* Returns the file's absolute directory, since nodes run elsewhere. It is meaningless for a shipped target. */
 static char *absolute_directory_of(const char *file_name) {
-    char *copy = xstrdup(file_name), *directory = dirname(copy), *absolute = realpath(directory, NULL);
+    char *copy = xstrdup(file_name), *directory = dirname(copy), *absolute = realpath(directory, nullptr);
     char *result = xstrdup(absolute ? absolute : directory);
     free(absolute);
     free(copy);
@@ -83,7 +83,7 @@ struct third_party_target *third_party_load(const char *file_name, struct bytes 
     struct error encoding;
     if (lua_source(&text, &encoding)) {
         error_set(e, "%s %s", file_name, encoding.text);
-        return NULL;
+        return nullptr;
     }
     struct third_party_target *t = xcalloc(1, sizeof *t);
     t->file_name = xstrdup(file_name);
@@ -92,16 +92,16 @@ struct third_party_target *third_party_load(const char *file_name, struct bytes 
     t->name = xstrdup(basename(path)); /* also of a directory that ends with a slash */
     free(path);
     t->name[size_without_extension(t->name, ".lua")] = 0;
-    t->logs = *third_party_log_patterns(NULL);
+    t->logs = *third_party_log_patterns(nullptr);
     t->start_limit_ns = DEFAULT_START_LIMIT_NS;
     if (text.size) buffer_append(&t->text, text.data, text.size);
     lua_bundle_embedded("targets/", &t->text);
     buffer_append(&t->text, "", 1); /* not part of the text; even an empty one must have an address */
     t->text.size--;
     t->hash = hash_bytes(third_party_source(t), hash_bytes(bytes_str(file_name), 0));
-    if (state_run(t, NULL, NO_IO_WHILE_LOADING, read_target, t, e) == 0) return t;
+    if (state_run(t, nullptr, NO_IO_WHILE_LOADING, read_target, t, e) == 0) return t;
     third_party_free(t);
-    return NULL;
+    return nullptr;
 }
 
 void third_party_free(struct third_party_target *t) {
@@ -128,7 +128,7 @@ struct third_party_facts third_party_facts(const struct third_party_target *t) {
 }
 
 struct known_causes third_party_known_causes(const struct third_party_target *t) {
-    return t ? t->known : (struct known_causes){0};
+    return t ? t->known : (struct known_causes){};
 }
 
 const char *third_party_name(const struct third_party_target *t) {
@@ -144,19 +144,19 @@ bool third_party_has(const struct third_party_target *t, enum target_field field
 }
 
 bool is_function_or_true(const struct third_party_target *t, const char *field) {
-    return find_definition(t->fields, field)->name != NULL;
+    return find_definition(t->fields, field)->name != nullptr;
 }
 
 bool third_party_has_operation(const struct third_party_target *t, const char *f) {
-    return find_definition(t->operations, f)->name != NULL;
+    return find_definition(t->operations, f)->name != nullptr;
 }
 
 const char *third_party_operation(const struct third_party_target *t, size_t i) {
-    return i < t->operations_count ? t->operations[i].name : NULL;
+    return i < t->operations_count ? t->operations[i].name : nullptr;
 }
 
 const char *third_party_task(const struct third_party_target *t, size_t i) {
-    return i < t->upkeep_count ? t->upkeep[i].name : NULL;
+    return i < t->upkeep_count ? t->upkeep[i].name : nullptr;
 }
 
 const struct own_code *third_party_own_code(const struct third_party_target *t) {

@@ -24,7 +24,7 @@ static bool accepts(const struct third_party_setting *s, const char *value) {
 }
 
 static void read_value(const struct schema_reader *r, void *value) {
-    if (lua_isboolean(r->L, -1)) luaL_tolstring(r->L, -1, NULL);
+    if (lua_isboolean(r->L, -1)) luaL_tolstring(r->L, -1, nullptr);
     schema_read_value(r, &word_item, value);
 }
 
@@ -39,8 +39,8 @@ static void read_value(const struct schema_reader *r, void *value) {
  *| @option vary SettingValue[] -- other values for hunts to try. The system must keep its promises with each */
 void setting_read(const struct schema_reader *r, void *setting) {
     static const struct schema_field item = {.type = SCHEMA_ANY, .read = read_value};
-    static const struct schema_field fields[] = {{"vary", VALUES(varied), .item = &item}, {NULL}};
-    static const struct schema_field values = {NULL, VALUES(values), .item = &item, .fields = fields};
+    static const struct schema_field fields[] = {{"vary", VALUES(varied), .item = &item}, {}};
+    static const struct schema_field values = {nullptr, VALUES(values), .item = &item, .fields = fields};
     static char *booleans[] = {"true", "false", "true"};
     struct third_party_setting *s = setting;
     const char *name = s->name;
@@ -81,7 +81,7 @@ static bool is_typo_of(const char *typed, const char *name) {
 static int warn_of_misspelt_setting(lua_State *L) {
     const struct third_party_target *t = state_of(L)->target;
     if (lua_type(L, 2) != LUA_TSTRING) return 0;
-    const char *name = lua_tostring(L, 2), *nearest = NULL;
+    const char *name = lua_tostring(L, 2), *nearest = nullptr;
     for (size_t i = 0; i < t->settings_count; i++)
         if (is_typo_of(name, t->settings[i].name)) nearest = t->settings[i].name;
     if (!nearest) return 0;
@@ -97,7 +97,7 @@ static const struct third_party_setting *find_setting(const struct third_party_t
         const struct third_party_setting *s = &t->settings[i];
         if (strlen(s->name) == size && memcmp(s->name, name, size) == 0) return s;
     }
-    return NULL;
+    return nullptr;
 }
 
 /*| @type TargetSettings = table<string, any>
@@ -138,7 +138,7 @@ size_t third_party_name_size(const char *spec) {
 static int unknown_setting_error(const struct third_party_target *t, const char *name, size_t size, struct error *e) {
     if (t->settings_count == 0)
         return error_set(e, "%s has no settings, so %.*s cannot be set", t->name, (int)size, name);
-    struct buffer names = {0};
+    struct buffer names = {};
     for (size_t i = 0; i < t->settings_count; i++) buffer_printf(&names, "%s%s", i ? ", " : "", t->settings[i].name);
     error_set(e, "%s has no setting %.*s; its settings are %s", t->name, (int)size, name, (const char *)names.data);
     buffer_free(&names);
@@ -148,7 +148,7 @@ static int unknown_setting_error(const struct third_party_target *t, const char 
 static int check_setting_value(const struct third_party_target *t, const struct third_party_setting *s,
                                const char *value, struct error *e) {
     if (accepts(s, value)) return 0;
-    struct buffer values = {0};
+    struct buffer values = {};
     for (size_t i = 0; i < s->values_count; i++) buffer_printf(&values, "%s%s", i ? ", " : "", s->values[i]);
     error_set(e, "%s of %s cannot be \"%s\"; it is one of %s", s->name, t->name, value, (const char *)values.data);
     buffer_free(&values);
@@ -177,11 +177,11 @@ static bool sets_image(const struct third_party_target *t, const char *colon) {
 }
 
 char *third_party_image(const struct third_party_target *t, const char *spec) {
-    const char *last = NULL;
+    const char *last = nullptr;
     for (const char *at = spec + third_party_name_size(spec); *at; at += 1 + third_party_name_size(at + 1))
         if (sets_image(t, at)) last = at + strlen(IMAGE_SETTING);
     if (last) return xformat("%.*s", (int)third_party_name_size(last), last);
-    if (!t->image) return NULL;
+    if (!t->image) return nullptr;
     return *t->image == '/' || !image_is_path(t->folder, t->image) ? xstrdup(t->image)
                                                                    : xformat("%s/%s", t->folder, t->image);
 }
@@ -196,7 +196,7 @@ char **third_party_settings(const struct third_party_target *t, const char *spec
         size_t size = sets_image(t, at) ? third_party_name_size(at + 1) : strcspn(at + 1, ":");
         if (!sets_image(t, at) && parse_setting(t, at + 1, size, settings, e)) {
             third_party_settings_free(settings);
-            return NULL;
+            return nullptr;
         }
         at += 1 + size;
     }
@@ -234,19 +234,19 @@ static void read_model(const struct schema_reader *r, void *promises) {
  *|   `list-append` and `rw-register` checks, such as `"snapshot-isolation"`
  *| @option byzantine integer = 0 -- how many [Byzantine nodes](../guides/byzantine.md) it tolerates. Hunts give at most
  *|   this many nodes a twin */
-static const char *const read_promise_names[] = {"linearizable", "stale", NULL};
+static const char *const read_promise_names[] = {"linearizable", "stale", nullptr};
 static const struct schema_field promise_fields[] = {
     {"reads", SCHEMA_CHOICE, SCHEMA_AT(struct third_party_promises, stale_reads), .choices = read_promise_names},
     {"transactions", SCHEMA_STRING, .read = read_model},
     {"byzantine", SCHEMA_INTEGER, SCHEMA_AT(struct third_party_promises, byzantine), .high = NODES_MAX},
-    {NULL},
+    {},
 };
 
 static uint32_t rules_named(const struct schema_reader *r, const char *name) {
     const char *names[2 + LOG_RULES] = {"raft", "paxos"};
     for (size_t i = 0; i < LOG_RULES; i++) names[2 + i] = log_rules[i].name;
     if (!log_rules_named(name))
-        schema_fail(r, NULL, "there is no rule '%s'; write one of %s", name, join_names(r->L, names, 2 + LOG_RULES));
+        schema_fail(r, nullptr, "there is no rule '%s'; write one of %s", name, join_names(r->L, names, 2 + LOG_RULES));
     return log_rules_named(name);
 }
 
@@ -260,13 +260,13 @@ static uint32_t read_log_rules(lua_State *L) {
     struct schema_reader r = result_reader(L, "rules");
     if (type == LUA_TSTRING) return named | rules_named(&r, lua_tostring(L, list));
     if (!lua_toboolean(L, list)) return named;
-    if (type != LUA_TTABLE || !lua_list_is_whole(L, list, lua_rawlen(L, list), NULL))
-        schema_fail(&r, NULL, "write a name or a list of names, such as { \"raft\", \"-one_vote\" }");
+    if (type != LUA_TTABLE || !lua_list_is_whole(L, list, lua_rawlen(L, list), nullptr))
+        schema_fail(&r, nullptr, "write a name or a list of names, such as { \"raft\", \"-one_vote\" }");
     for (lua_Integer i = 1; lua_rawgeti(L, list, i) != LUA_TNIL; i++, lua_settop(L, list)) {
-        const char *name = luaL_tolstring(L, -1, NULL);
+        const char *name = luaL_tolstring(L, -1, nullptr);
         *(*name == '-' ? &left_out : &named) |= rules_named(&r, name + (*name == '-'));
     }
-    if (left_out && !named) schema_fail(&r, NULL, "the list only leaves rules out; add \"raft\" or \"paxos\"");
+    if (left_out && !named) schema_fail(&r, nullptr, "the list only leaves rules out; add \"raft\" or \"paxos\"");
     return named & ~left_out;
 }
 
@@ -333,7 +333,7 @@ static int read_with_timeouts(const struct third_party_target *t, const char *sp
 
 int third_party_changed_timeouts(const struct third_party_target *t, const char *spec, uint64_t election_timeout_ns,
                                  uint64_t heartbeat_ns, struct third_party_changed_timeouts *out, struct error *e) {
-    *out = (struct third_party_changed_timeouts){0};
+    *out = (struct third_party_changed_timeouts){};
     return read_with_timeouts(t, spec, election_timeout_ns, heartbeat_ns, read_changed_timeouts, out, e);
 }
 

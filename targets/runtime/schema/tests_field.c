@@ -39,7 +39,7 @@ static const struct schema_field command_fields[] = {
     {"name", SCHEMA_STRING, SCHEMA_AT(struct listed_test, name)},
     {"kind", SCHEMA_CHOICE, SCHEMA_AT(struct listed_test, kind), .choices = test_kind_names},
     {"tolerates_faults", SCHEMA_BOOLEAN, SCHEMA_AT(struct listed_test, tolerates_faults)},
-    {NULL},
+    {},
 };
 
 static int first_item_type(lua_State *L) {
@@ -50,7 +50,7 @@ static int first_item_type(lua_State *L) {
 
 /* The words of a command stand in its field `command`, or directly in its table. */
 static void read_command(const struct schema_reader *r, void *item) {
-    static const struct schema_field words = {NULL, ARGV, .fields = command_fields + 1};
+    static const struct schema_field words = {nullptr, ARGV, .fields = command_fields + 1};
     static const struct schema_field table = {.type = SCHEMA_TABLE, .fields = command_fields};
     struct listed_test *test = item;
     schema_read_value(r, first_item_type(r->L) == LUA_TNIL ? &table : &words, test);
@@ -64,8 +64,8 @@ static void read_env(const struct schema_reader *r, void *env) {
     struct variables {
         struct third_party_text *list;
         size_t list_count;
-    } v = {0};
-    static const struct schema_field row = {NULL, SCHEMA_MAP, SCHEMA_COUNTED_ITEMS(struct variables, list),
+    } v = {};
+    static const struct schema_field row = {nullptr, SCHEMA_MAP, SCHEMA_COUNTED_ITEMS(struct variables, list),
                                             .item = &text_item};
     schema_read_value(r, &row, &v);
     *(const char ***)env = join_variables(r, v.list, v.list_count);
@@ -98,7 +98,7 @@ static const struct schema_field tests_fields[] = {
     {"reports", SCHEMA_STRING, SCHEMA_AT(struct tests_field, reports)},
     {"timeout", SCHEMA_SECONDS, SCHEMA_AT(struct tests_field, timeout_ns), .low = 0.1, .high = 86400},
     {"setup_complete", SCHEMA_BOOLEAN, .read = read_signal},
-    {NULL},
+    {},
 };
 
 void tests_field_read(const struct schema_reader *r, void *field) {
@@ -108,16 +108,16 @@ void tests_field_read(const struct schema_reader *r, void *field) {
     if (out->is_false) return;
 
     if (lua_type(r->L, -1) == LUA_TSTRING) {
-        schema_read_value(r, &(struct schema_field){NULL, FOLDER}, out);
+        schema_read_value(r, &(struct schema_field){nullptr, FOLDER}, out);
     } else if (!lua_istable(r->L, -1)) {
         schema_fail(r, r->field,
                     "tests must be a directory, such as \"./tests\", or commands, such as { { \"pytest\" } }");
     } else if (first_item_type(r->L) == LUA_TSTRING) {
-        out->commands = arena_copy(r->memory, &(struct listed_test){0}, sizeof *out->commands);
+        out->commands = arena_copy(r->memory, &(struct listed_test){}, sizeof *out->commands);
         out->commands_count = 1;
         read_command(r, out->commands);
     } else if (first_item_type(r->L) != LUA_TNIL) {
-        schema_read_value(r, &(struct schema_field){NULL, COMMANDS, .fields = tests_fields + 1}, out);
+        schema_read_value(r, &(struct schema_field){nullptr, COMMANDS, .fields = tests_fields + 1}, out);
     } else {
         schema_read_value(r, &(struct schema_field){.type = SCHEMA_TABLE, .fields = tests_fields}, out);
     }

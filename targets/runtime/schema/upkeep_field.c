@@ -29,7 +29,7 @@ static const struct schema_field arguments_item = {.type = SCHEMA_ANY, .size = s
 static const struct schema_field task_fields[] = {
     {"run", SCHEMA_FUNCTION, .required = true},
     {"arguments", SCHEMA_LIST, SCHEMA_ITEMS(struct definition, arguments), .item = &arguments_item, .required = true},
-    {NULL},
+    {},
 };
 const struct schema_field task_item = {.type = SCHEMA_TABLE, .fields = task_fields, .or_function = true};
 
@@ -44,5 +44,5 @@ void tasks_read_lines(const struct schema_reader *r, void *tasks) {
 char *const *third_party_task_arguments(const struct third_party_target *t, const char *task) {
     for (size_t i = 0; i < t->upkeep_count; i++)
         if (strcmp(t->upkeep[i].name, task) == 0) return t->upkeep[i].arguments;
-    return NULL;
+    return nullptr;
 }

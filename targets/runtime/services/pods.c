@@ -22,13 +22,13 @@ struct action_table {
  *| @option path string = "/" -- the path and query
  *| @option scheme "http"|"https" = "http" -- the protocol
  *| @option headers Texts -- request headers by name */
-static const char *const schemes[] = {"http", "https", NULL};
+static const char *const schemes[] = {"http", "https", nullptr};
 static const struct schema_field http_fields[] = {
     {"port", SCHEMA_INTEGER, .low = 1, .high = UINT16_MAX, .required = true},
     {"path", SCHEMA_STRING},
     {"scheme", SCHEMA_CHOICE, .choices = schemes},
     {"headers", SCHEMA_MAP, SCHEMA_ITEMS(struct action_table, headers), .item = &text_item},
-    {NULL},
+    {},
 };
 
 /*| @type PodAction
@@ -58,7 +58,7 @@ static const struct schema_field hook_fields[] = {
     {"http", SCHEMA_TABLE, .fields = http_fields},
     {"tcp", SCHEMA_INTEGER, .low = 1, .high = UINT16_MAX},
     {"sleep", SCHEMA_SECONDS, .high = DAY_S},
-    {NULL},
+    {},
 };
 static const struct schema_field probe_fields[] = {
     {"command", SCHEMA_LIST, COMMAND},
@@ -70,7 +70,7 @@ static const struct schema_field probe_fields[] = {
     {"successes", SCHEMA_INTEGER, AT(successes), .low = 1, .high = INT32_MAX},
     {"failures", SCHEMA_INTEGER, AT(failures), .low = 1, .high = INT32_MAX},
     {"grace", SCHEMA_SECONDS, AT(grace_ns), .low = 0.001, .high = 3600},
-    {NULL},
+    {},
 };
 
 static void read_action(const struct schema_reader *r, const struct schema_field *fields, struct pod_probe *out) {
@@ -124,7 +124,7 @@ static const struct schema_field sidecar_fields[] = {
     {"name", SCHEMA_STRING, SCHEMA_AT(struct pod_container, name), .required = true, .read = read_name},
     {"after_init", SCHEMA_INTEGER, SCHEMA_AT(struct pod_container, after_init), .high = INT32_MAX},
     LIFE_FIELDS(struct pod_container, actions),
-    {NULL},
+    {},
 };
 
 static void read_sidecar(const struct schema_reader *r, void *container) {
@@ -150,7 +150,7 @@ static const char *const owners[] = {[OWNER_STATEFUL_SET] = "stateful-set",
                                      [OWNER_DAEMON_SET] = "daemon-set",
                                      [OWNER_JOB] = "job",
                                      [OWNER_NONE] = "none",
-                                     NULL};
+                                     nullptr};
 static const struct schema_field pod_fields[] = {
     {"owner", SCHEMA_CHOICE, SCHEMA_AT(struct pod_options, owner), .choices = owners},
     {"ordered", SCHEMA_BOOLEAN, SCHEMA_AT(struct pod_options, is_ordered)},
@@ -160,7 +160,7 @@ static const struct schema_field pod_fields[] = {
     {"sidecars", SCHEMA_LIST, SCHEMA_COUNTED_ITEMS(struct pod_options, sidecars), .item = &sidecar_item,
      .high = THIRD_PARTY_PROGRAMS_MAX},
     LIFE_FIELDS(struct pod_options, first.actions),
-    {NULL},
+    {},
 };
 
 void pod_read(const struct schema_reader *r, void *options) {
@@ -175,7 +175,7 @@ void pod_read(const struct schema_reader *r, void *options) {
 
 const struct pod_options *third_party_pod(const struct third_party_target *t, uint32_t node) {
     const struct third_party_service *s = third_party_service_of(t, node);
-    return s && s->pod.given ? &s->pod : NULL;
+    return s && s->pod.given ? &s->pod : nullptr;
 }
 
 uint32_t third_party_containers_max(const struct third_party_target *t) {

@@ -42,15 +42,15 @@ struct given_routes {
 #define PORT_RANGE .low = 1, .high = UINT16_MAX
 
 static void read_port_target(const struct schema_reader *r, void *targets) {
-    static const struct schema_field item = {NULL, SCHEMA_INTEGER, SCHEMA_AT(struct given_target, port), PORT_RANGE};
-    static const struct schema_field number = {NULL, SCHEMA_INTEGER, SCHEMA_AT(struct given_targets, common),
+    static const struct schema_field item = {nullptr, SCHEMA_INTEGER, SCHEMA_AT(struct given_target, port), PORT_RANGE};
+    static const struct schema_field number = {nullptr, SCHEMA_INTEGER, SCHEMA_AT(struct given_targets, common),
                                                PORT_RANGE};
-    static const struct schema_field table = {NULL, SCHEMA_MAP, SCHEMA_ITEMS(struct given_targets, by_name),
+    static const struct schema_field table = {nullptr, SCHEMA_MAP, SCHEMA_ITEMS(struct given_targets, by_name),
                                               .item = &item};
     schema_read_value(r, lua_istable(r->L, -1) ? &table : &number, targets);
 }
 
-static const char *const protocol_names[] = {"tcp", "udp", NULL};
+static const char *const protocol_names[] = {"tcp", "udp", nullptr};
 
 /*| @type RoutePort [applications/service-details]
  *| A port of a route.
@@ -64,9 +64,9 @@ static const struct schema_field port_fields[] = {
     {"protocol", SCHEMA_CHOICE, SCHEMA_AT(struct given_port, protocol), .choices = protocol_names},
     {"port", SCHEMA_INTEGER, SCHEMA_AT(struct given_port, port), PORT_RANGE, .required = true},
     {"target", SCHEMA_ANY, SCHEMA_AT(struct given_port, target), .read = read_port_target},
-    {NULL},
+    {},
 };
-static const struct schema_field port_item = {NULL, SCHEMA_TABLE, .fields = port_fields};
+static const struct schema_field port_item = {nullptr, SCHEMA_TABLE, .fields = port_fields};
 
 /*| @type Route [applications/service-details]
  *| A name, and usually a stable address, for the ready nodes of some services, like a Service of Kubernetes.
@@ -89,9 +89,9 @@ static const struct schema_field route_fields[] = {
     {"to", SCHEMA_LIST, SCHEMA_ITEMS(struct given_route, to), .item = &word_item, .high = INFINITY},
     {"ports", SCHEMA_LIST, SCHEMA_COUNTED_ITEMS(struct given_route, ports), .item = &port_item,
      .high = ROUTE_PORTS_MAX},
-    {NULL},
+    {},
 };
-static const struct schema_field route_item = {NULL, SCHEMA_TABLE, .fields = route_fields};
+static const struct schema_field route_item = {nullptr, SCHEMA_TABLE, .fields = route_fields};
 
 /* `owner` and `what` go into the error message. Returns the label. */
 static const char *check_label(const struct schema_reader *r, const char *owner, const char *what, const char *label) {
@@ -184,7 +184,7 @@ static void place_endpoints(const struct schema_reader *r, const struct third_pa
 }
 
 void routes_read(const struct schema_reader *r, struct third_party_target *t) {
-    static const struct schema_field row = {NULL, SCHEMA_LIST, SCHEMA_COUNTED_ITEMS(struct given_routes, list),
+    static const struct schema_field row = {nullptr, SCHEMA_LIST, SCHEMA_COUNTED_ITEMS(struct given_routes, list),
                                             .item = &route_item, .high = ROUTES_MAX};
     if (lua_getfield(r->L, -1, "routes") == LUA_TNIL) {
         lua_pop(r->L, 1);
@@ -192,7 +192,7 @@ void routes_read(const struct schema_reader *r, struct third_party_target *t) {
     }
     if (!t->services.count) schema_fail(r, "routes", "routes lead to services, so the file needs `services`");
 
-    struct given_routes given = {0};
+    struct given_routes given = {};
     struct schema_reader nested = *r;
     nested.path = &(struct schema_path){.name = "routes"};
     nested.name = nested.field = "routes";

@@ -68,7 +68,7 @@ static void read_ready(const struct schema_reader *r, void *table) {
         {"command", WORDS(words), .low = 1, .required = true},
         {"interval", SCHEMA_SECONDS, AT(service.ready_interval_ns), .low = 0.001, .high = 86400},
         {"timeout", SCHEMA_SECONDS, AT(service.ready_timeout_ns), .low = 0.001, .high = 86400},
-        {NULL},
+        {},
     };
     struct third_party_service *s = table;
     if (lua_type(r->L, -1) == LUA_TNUMBER) {
@@ -90,7 +90,7 @@ static void read_leader(const struct schema_reader *r, void *table) {
     static const struct schema_field fields[] = {
         {"command", WORDS(words), .low = 1, .required = true},
         {"timeout", SCHEMA_SECONDS, AT(service.leader_timeout_ns), .low = 0.001, .high = 86400},
-        {NULL},
+        {},
     };
     if (lua_istable(r->L, -1)) {
         ((struct third_party_service *)table)->leader_timeout_ns = LEADER_TIMEOUT_NS;
@@ -100,7 +100,7 @@ static void read_leader(const struct schema_reader *r, void *table) {
     }
 }
 
-static const char *const restart_names[] = {"no", "on-failure", "always", NULL};
+static const char *const restart_names[] = {"no", "on-failure", "always", nullptr};
 
 /*| @type Service
  *| One service of an application. It needs `command`, `image`, `target` or `node`. Besides its own fields, it can have
@@ -337,7 +337,7 @@ static struct schema_reader service_reader(lua_State *L, const char *name, struc
 /* Reads the service_fields of the table on top of the stack. */
 static struct service_table read_service_fields(struct schema_reader r) {
     struct service_table out = {.service.restart = RESTART_UNSTATED, .has_faults = true};
-    struct schema_path key = {0};
+    struct schema_path key = {};
     r.path = &key;
     for (size_t i = 0; i < COUNT_OF(service_fields); i++, lua_pop(r.L, 1)) {
         key.name = r.name = r.field = service_fields[i].name;
@@ -355,7 +355,7 @@ static void refuse_unknown_fields(const struct schema_reader *r) {
             known[count++] = row->name;
 
     for (lua_pushnil(r->L); lua_next(r->L, -2); lua_pop(r->L, 2)) {
-        const char *field = luaL_tolstring(r->L, -2, NULL);
+        const char *field = luaL_tolstring(r->L, -2, nullptr);
         if (is_among(field, whole_file_fields, COUNT_OF(whole_file_fields)))
             schema_fail(r, field, "'%s' is about a whole cluster, so a service cannot have it", field);
         if (!is_among(field, known, count)) schema_report_unknown(r, field, known, count);
@@ -365,8 +365,8 @@ static void refuse_unknown_fields(const struct schema_reader *r) {
 /* core.check(name, service) raises an error unless the name and the types of the fields are right. */
 static int check_service(lua_State *L) {
     struct schema_reader r = service_reader(L, lua_tostring(L, 1), &state_of(L)->scratch);
-    if (!is_short_name(r.context)) schema_fail(&r, NULL, "a name has " SHORT_NAME_RULE);
-    if (!lua_istable(L, 2)) schema_fail(&r, NULL, "write a table, such as { target = \"etcd\", count = 3 }");
+    if (!is_short_name(r.context)) schema_fail(&r, nullptr, "a name has " SHORT_NAME_RULE);
+    if (!lua_istable(L, 2)) schema_fail(&r, nullptr, "write a table, such as { target = \"etcd\", count = 3 }");
     refuse_unknown_fields(&r);
     read_service_fields(r);
     return 0;
@@ -375,7 +375,7 @@ static int check_service(lua_State *L) {
 /* core.check_kinds(name, kinds) returns their least number of nodes and whether more will do, or raises an error. */
 static int check_kinds(lua_State *L) {
     struct schema_reader r = service_reader(L, lua_tostring(L, 1), &state_of(L)->scratch);
-    struct kinds kinds = {0};
+    struct kinds kinds = {};
     r.name = r.field = "kinds";
     kinds_read(&r, &kinds);
     lua_pushinteger(L, services_size(&kinds.smallest));
@@ -385,7 +385,7 @@ static int check_kinds(lua_State *L) {
 
 /* core.fail(name, text, field?, key?) raises an error at the line of the service, its field, or a key in that. */
 static int fail_in_service(lua_State *L) {
-    struct schema_reader r = service_reader(L, lua_tostring(L, 1), NULL);
+    struct schema_reader r = service_reader(L, lua_tostring(L, 1), nullptr);
     struct schema_path field = {.name = lua_tostring(L, 3)};
     if (field.name) r.path = &field;
     schema_fail(&r, lua_tostring(L, 4), "%s", luaL_checkstring(L, 2));
@@ -411,7 +411,7 @@ static int compile_shipped(lua_State *L) {
 static int access_shared(lua_State *L) {
     const struct third_party_service *s = third_party_service(state_of(L)->target, (size_t)lua_tointeger(L, 1) - 1);
     if (s && lua_isstring(L, 2) && !s->file->shared) s->file->shared = xstrdup(lua_tostring(L, 2));
-    lua_pushstring(L, s ? s->file->shared : NULL);
+    lua_pushstring(L, s ? s->file->shared : nullptr);
     return 1;
 }
 
@@ -423,7 +423,7 @@ static void push_core(lua_State *L) {
                                          {"shared", access_shared},
                                          {"resolve_paths", resolve_paths_for_lua},
                                          {"with_inherited", inherit_keys_for_lua},
-                                         {NULL, NULL}};
+                                         {nullptr, nullptr}};
     luaL_newlib(L, functions);
     lua_pushinteger(L, MEMBERS_MAX);
     lua_setfield(L, -2, "nodes_max");
@@ -444,7 +444,7 @@ static void push_core(lua_State *L) {
 }
 
 static void refuse_fields_of_nodes(lua_State *L, int file) {
-    struct schema_reader r = result_reader(L, NULL);
+    struct schema_reader r = result_reader(L, nullptr);
     for (const struct schema_field *row = target_fields; row->name; row++, lua_pop(L, 1)) {
         if (lua_getfield(L, file, row->name) == LUA_TNIL) continue;
         if (is_among(row->name, application_fields, COUNT_OF(application_fields))) continue;
@@ -498,7 +498,7 @@ static void add_log_patterns(const struct schema_reader *r, const struct service
         while (to < end && (p->moment || to->kind != p->kind || strcmp(to->pattern, p->pattern) != 0)) to++;
         if (to == end) {
             if (all->count++ == LOG_PATTERNS_MAX)
-                schema_fail(r, NULL, "logs: together, the services have more than %u patterns", LOG_PATTERNS_MAX);
+                schema_fail(r, nullptr, "logs: together, the services have more than %u patterns", LOG_PATTERNS_MAX);
             *to = *p;
             to->exempt = UINT32_MAX;
         }
@@ -538,7 +538,7 @@ static void read_service(lua_State *L, struct third_party_target *t, uint32_t in
                                        .name = t->name,
                                        .text = t->text,
                                        .hash = t->hash,
-                                       .logs = *third_party_log_patterns(NULL),
+                                       .logs = *third_party_log_patterns(nullptr),
                                        .start_limit_ns = t->start_limit_ns,
                                        .service_number = index + 1};
     lua_getfield(L, item, "description");
@@ -575,10 +575,11 @@ static void read_service(lua_State *L, struct third_party_target *t, uint32_t in
 /* With two nodes of `app`, no service can have the name app-1. */
 static void refuse_equal_names(lua_State *L, const struct services *all) {
     for (const struct service *s = all->list; s < all->list + all->count; s++) {
-        struct schema_reader r = service_reader(L, s->name, NULL);
+        struct schema_reader r = service_reader(L, s->name, nullptr);
         for (uint32_t node = 0; service_of_node(all, node); node++)
             if (!(s->nodes >> node & 1) && strcmp(services_node_name(all, node).text, s->name) == 0)
-                schema_fail(&r, NULL, "a node of %s has this name, too; rename one", service_of_node(all, node)->name);
+                schema_fail(&r, nullptr, "a node of %s has this name, too; rename one",
+                            service_of_node(all, node)->name);
     }
 }
 
@@ -602,12 +603,12 @@ const struct services *third_party_services(const struct third_party_target *t) 
 }
 
 const struct third_party_service *third_party_service(const struct third_party_target *t, size_t i) {
-    return t && i < t->services.count ? &t->service_details[i] : NULL;
+    return t && i < t->services.count ? &t->service_details[i] : nullptr;
 }
 
 const struct third_party_service *third_party_service_of(const struct third_party_target *t, uint32_t node) {
-    const struct service *s = t ? service_of_node(&t->services, node) : NULL;
-    return s ? &t->service_details[s - t->services.list] : NULL;
+    const struct service *s = t ? service_of_node(&t->services, node) : nullptr;
+    return s ? &t->service_details[s - t->services.list] : nullptr;
 }
 
 const struct third_party_target *file_of_node(const struct third_party_target *t, uint32_t node) {

@@ -13,19 +13,19 @@
 
 /* Parses the words of `line`, which stay alive in `words` as long as c does. */
 static int parse(struct cli *c, const char *command, const char *line, char *words, size_t size, struct error *e) {
-    char *argv[WORDS_MAX], *rest = NULL;
+    char *argv[WORDS_MAX], *rest = nullptr;
     int argc = 0;
     bool help_asked;
     *c = (struct cli){.command = command_find(command)};
     assert_non_null(c->command);
     snprintf(words, size, "%s", line);
-    for (char *w = strtok_r(words, " ", &rest); w; w = strtok_r(NULL, " ", &rest)) argv[argc++] = w;
+    for (char *w = strtok_r(words, " ", &rest); w; w = strtok_r(nullptr, " ", &rest)) argv[argc++] = w;
     return options_parse(c, argc, argv, &help_asked, e);
 }
 
 static void options_come_in_every_usual_form(void **state) {
     struct cli c;
-    struct error e = {{0}};
+    struct error e = {};
     char words[256];
     assert_int_equal(parse(&c, "hunt", "x --seeds=3..9 -j4 --target raft --set a=1 --set b=c=d --set a=2 --keep-going",
                            words, sizeof words, &e),
@@ -43,7 +43,7 @@ static void options_come_in_every_usual_form(void **state) {
 
 static void expect_refused(const char *command, const char *line, const char *part) {
     struct cli c;
-    struct error e = {{0}};
+    struct error e = {};
     char words[256];
     assert_int_equal(parse(&c, command, line, words, sizeof words, &e), -1);
     if (!strstr(e.text, part)) fail_msg("\"%s\" does not contain \"%s\"", e.text, part);
@@ -112,10 +112,10 @@ static void a_scenario_can_pin_its_run_and_the_command_line_overrides_it(void **
     const char *text = "-- found long ago\n-- harrow: --seed 7 --time 2.5 --set clients=4\n"
                        "-- harrow: --set keys=2 --without clock\nreturn {}\n";
     struct source s;
-    struct error e = {{0}};
+    struct error e = {};
     assert_int_equal(load_source(&s, text, &e), 0);
     struct cli c = {.command = command_find("run"), .sets = {{"clients", "9"}}, .sets_count = 1};
-    struct run_options o = cli_source_options(&s, &c, NULL);
+    struct run_options o = cli_source_options(&s, &c, nullptr);
     assert_true(s.seed_known);
     assert_int_equal(o.seed, 7);
     assert_int_equal(o.time_ns, 2500 * NS_PER_MS);
@@ -125,14 +125,14 @@ static void a_scenario_can_pin_its_run_and_the_command_line_overrides_it(void **
     assert_string_equal(o.sets[1].value, "9");
     c.given[OPTION_SEED] = "8";
     c.number[OPTION_SEED] = 8;
-    o = cli_source_options(&s, &c, NULL);
+    o = cli_source_options(&s, &c, nullptr);
     assert_int_equal(o.seed, 8);
     scenario_source_free(&s);
 }
 
 static void a_wrong_pragma_is_an_error_that_names_the_file(void **state) {
     struct source s;
-    struct error e = {{0}};
+    struct error e = {};
     assert_int_equal(load_source(&s, "-- harrow: --sede 7\n", &e), -1);
     assert_non_null(strstr(e.text, "pinned.lua"));
     assert_non_null(strstr(e.text, "--seed"));
@@ -147,5 +147,5 @@ int main(void) {
         cmocka_unit_test(a_scenario_can_pin_its_run_and_the_command_line_overrides_it),
         cmocka_unit_test(a_wrong_pragma_is_an_error_that_names_the_file),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -64,7 +64,7 @@ static bool is_asleep(pid_t tid) {
     char path[64], text[512] = "";
     snprintf(path, sizeof path, "/proc/%d/stat", tid);
     int file = open(path, O_RDONLY | O_CLOEXEC);
-    const char *name_end = read(file, text, sizeof text - 1) > 0 ? strrchr(text, ')') : NULL;
+    const char *name_end = read(file, text, sizeof text - 1) > 0 ? strrchr(text, ')') : nullptr;
     close(file);
     return !name_end || name_end[2] == 'S' || name_end[2] == 'Z';
 }
@@ -79,7 +79,7 @@ static void *run_delayed_thread(void *ctx) {
     struct delayed d = *(struct delayed *)ctx;
     free(ctx);
     run_delayed(d);
-    return NULL;
+    return nullptr;
 }
 
 void later(void (*action)(long arg), long arg) {
@@ -89,9 +89,9 @@ void later(void (*action)(long arg), long arg) {
     *d = (struct delayed){action, arg, gettid()};
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    pthread_create(&thread, NULL, run_delayed_thread, d);
+    pthread_create(&thread, nullptr, run_delayed_thread, d);
     pthread_detach(thread);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    pthread_sigmask(SIG_SETMASK, &before, nullptr);
 }
 
 pid_t later_in_child(void (*action)(long arg), long arg) {
@@ -146,13 +146,13 @@ static bool bring_loopback_up(void) {
 static struct trial start_real(const struct probe *probe) {
     struct trial t = trial_new(probe);
     if ((t.pid = fork())) return t;
-    const char *const environment[] = {"PATH=/usr/bin:/bin", "ASAN_OPTIONS=detect_leaks=0", NULL};
+    const char *const environment[] = {"PATH=/usr/bin:/bin", "ASAN_OPTIONS=detect_leaks=0", nullptr};
     setpgid(0, 0);
     for (int i = 1; i < NSIG; i++) signal(i, SIG_DFL);
     if (unshare(CLONE_NEWNET | CLONE_NEWIPC) == 0 && bring_loopback_up() && chdir(t.folder) == 0 &&
         dup2(t.output, STDOUT_FILENO) >= 0 && dup2(t.output, STDERR_FILENO) >= 0 &&
         confinement_drop_capabilities() == 0)
-        execle(own_path, "probe", probe->name, NULL, environment);
+        execle(own_path, "probe", probe->name, nullptr, environment);
     _exit(1);
 }
 
@@ -171,9 +171,9 @@ static void assert_no_counter_trap(void) {
 static void on_time(void *ctx, uint64_t payload) {
     assert_no_counter_trap();
     static const char *const environment[] = {"PATH=/usr/bin:/bin", "ASAN_OPTIONS=detect_leaks=0", "PROBE_SIMULATED=1",
-                                              NULL};
+                                              nullptr};
     struct trial *t = ctx;
-    const char *const argv[] = {"probe", t->probe->name, NULL};
+    const char *const argv[] = {"probe", t->probe->name, nullptr};
     struct kernel_program p = {
         .path = own_path, .argv = argv, .environment = environment, .directory = t->folder, .output = t->output};
     struct error e;
@@ -183,7 +183,7 @@ static void on_time(void *ctx, uint64_t payload) {
         dprintf(t->output, "%s\n", e.text);
         t->ended = true;
     } else if (t->probe->peer) {
-        p.argv = (const char *const[]){"probe", t->probe->name, "peer", NULL};
+        p.argv = (const char *const[]){"probe", t->probe->name, "peer", nullptr};
         t->ended = kernel_start(t->k, 1, &p, &e);
     }
 }
@@ -216,7 +216,7 @@ static bool on_arrival(void *ctx, uint8_t from, uint8_t to, struct wire_packet p
 static char *describe_findings(const struct kernel *k) {
     size_t count;
     const struct kernel_finding *found = kernel_findings(k, &count);
-    struct buffer text = {0};
+    struct buffer text = {};
     for (size_t i = 0; i < count; i++) buffer_printf(&text, "%s\n", found[i].what);
     buffer_append(&text, "", 1);
     return (char *)text.data;
@@ -275,7 +275,7 @@ static bool is_quick(void) {
 }
 
 static bool judge(const struct probe *probe, struct trial *real) {
-    struct trial first = run_simulated(probe, 1), second = is_quick() ? (struct trial){0} : run_simulated(probe, 1);
+    struct trial first = run_simulated(probe, 1), second = is_quick() ? (struct trial){} : run_simulated(probe, 1);
     bool ok = expect(first.status == 0 && first.text[0], "it failed or did not end in simulated time", first.text);
     ok &= expect(has_expected_findings(&first), "the findings are not as expected", first.findings);
     ok &= !probe->expected || expect_same("simulated", first.text, "expected", probe->expected);
@@ -315,7 +315,7 @@ static bool is_chosen(const struct probe *probe) {
 
 int probes_main(int argc, char **argv, const struct probe *probes, size_t count) {
     struct error e;
-    setvbuf(stdout, NULL, _IONBF, 0);
+    setvbuf(stdout, nullptr, _IONBF, 0);
     if (argc > 1) return run_one(argv[1], argc > 2, probes, count);
     const char *why = namespaces_enter(&e) ? e.text : kernel_unavailable();
     if (why) {
@@ -323,7 +323,7 @@ int probes_main(int argc, char **argv, const struct probe *probes, size_t count)
         return 0;
     }
     if (readlink("/proc/self/exe", own_path, sizeof own_path - 1) < 0 || (mkdir("/run", 0755) && errno != EEXIST) ||
-        mount("tmpfs", "/run", "tmpfs", 0, NULL) || mkdir(FOLDER, 0755)) {
+        mount("tmpfs", "/run", "tmpfs", 0, nullptr) || mkdir(FOLDER, 0755)) {
         perror("cannot prepare the test");
         return 1;
     }

@@ -38,11 +38,11 @@ static inline struct endpoint endpoint(const char *address, uint16_t port) {
 
 static inline const char *address_text(const struct endpoint *e) {
     static char text[NI_MAXHOST];
-    return getnameinfo(&e->any, e->size, text, sizeof text, NULL, 0, NI_NUMERICHOST) ? "none" : text;
+    return getnameinfo(&e->any, e->size, text, sizeof text, nullptr, 0, NI_NUMERICHOST) ? "none" : text;
 }
 
 static inline struct endpoint name_of(int fd, bool of_peer) {
-    struct endpoint e = {.v6 = {0}, .size = sizeof e.v6};
+    struct endpoint e = {.v6 = {}, .size = sizeof e.v6};
     if (of_peer ? getpeername(fd, &e.any, &e.size) : getsockname(fd, &e.any, &e.size)) e.size = 0;
     return e;
 }
@@ -93,7 +93,7 @@ static inline int client_of(const char *address, uint16_t port) {
 static inline void connect_pair(int ends[2]) {
     int listener = listener_at(LOCAL, 0, 1);
     ends[0] = client_of(LOCAL, port_of(listener, false));
-    ends[1] = accept(listener, NULL, NULL);
+    ends[1] = accept(listener, nullptr, nullptr);
     close(listener);
 }
 
@@ -112,7 +112,7 @@ static inline void show(const char *what, long result) {
 }
 
 static inline long read_byte(int fd) {
-    return read(fd, &(char){0}, 1);
+    return read(fd, &(char){}, 1);
 }
 
 static inline long write_byte(int fd) {

@@ -82,7 +82,7 @@ int main(void) {
         cmocka_unit_test(any_other_fault_still_ends_the_process),
         cmocka_unit_test(nothing_remains_after_the_kernel),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }
 
 #else

@@ -41,7 +41,7 @@ static void poll_and_select_watch_many_descriptors(void) {
     later(write_word, fds[MANY - 1].fd);
     report(poll(fds, MANY, LONG_MS));
     later(write_word, fds[MANY - 2].fd);
-    report(select(FD_SETSIZE, &set, NULL, NULL, NULL));
+    report(select(FD_SETSIZE, &set, nullptr, nullptr, nullptr));
     printf("%d %d %d\n", fds[MANY - 1].revents, FD_ISSET(fds[MANY - 2].fd, &set), FD_ISSET(fds[0].fd, &set));
 }
 
@@ -52,7 +52,7 @@ static void a_timeout_clears_the_results(void) {
     FD_ZERO(&set);
     FD_SET(p.fd, &set);
     report(poll(&p, 1, LATER_MS));
-    report(select(p.fd + 1, &set, NULL, NULL, &left));
+    report(select(p.fd + 1, &set, nullptr, nullptr, &left));
     printf("%d %d %ld\n", p.revents, FD_ISSET(p.fd, &set), left.tv_usec);
 }
 
@@ -63,7 +63,7 @@ static void select_writes_the_remaining_time(void) {
     FD_ZERO(&set);
     FD_SET(fd, &set);
     later(write_word, fd);
-    report(select(fd + 1, &set, NULL, NULL, &left));
+    report(select(fd + 1, &set, nullptr, nullptr, &left));
     long ms = left.tv_sec * 1000 + (left.tv_usec + 500) / 1000;
     printf("%d\n", is_simulated() ? ms == 100000 - LATER_MS : ms <= 100000);
 }
@@ -75,7 +75,7 @@ static void select_ignores_a_hangup_in_its_set_of_exceptions(void) {
     close(ends[1]);
     FD_ZERO(&set);
     FD_SET(ends[0], &set);
-    report(select(ends[0] + 1, NULL, NULL, &set, &(struct timeval){0, LATER_MS * 1000}));
+    report(select(ends[0] + 1, nullptr, nullptr, &set, &(struct timeval){0, LATER_MS * 1000}));
 }
 
 static void bad_arguments_fail_at_once(void) {
@@ -84,13 +84,13 @@ static void bad_arguments_fail_at_once(void) {
     if (pipe(ends)) return;
     int ready = poll(&closed, 1, -1);
     printf("%d %d\n", ready, closed.revents == POLLNVAL);
-    printf("%s\n", outcome(epoll_wait(999, &(struct epoll_event){0}, 1, -1)));
-    printf("%s\n", outcome(epoll_wait(ends[0], &(struct epoll_event){0}, 1, -1)));
-    printf("%s\n", outcome(syscall(SYS_ppoll, NULL, 0, &(struct timespec){-1, 0}, NULL, 8)));
-    printf("%s\n", outcome(read(ends[1], &(char){0}, 1)));
-    printf("%s\n", outcome(read(ends[0], &(char){0}, 0)));
-    printf("%s\n", outcome(read(eventfd(0, 0), &(char){0}, 1)));
-    printf("%s\n", outcome(recv(ends[0], &(char){0}, 1, 0)));
+    printf("%s\n", outcome(epoll_wait(999, &(struct epoll_event){}, 1, -1)));
+    printf("%s\n", outcome(epoll_wait(ends[0], &(struct epoll_event){}, 1, -1)));
+    printf("%s\n", outcome(syscall(SYS_ppoll, nullptr, 0, &(struct timespec){-1, 0}, nullptr, 8)));
+    printf("%s\n", outcome(read(ends[1], &(char){}, 1)));
+    printf("%s\n", outcome(read(ends[0], &(char){}, 0)));
+    printf("%s\n", outcome(read(eventfd(0, 0), &(char){}, 1)));
+    printf("%s\n", outcome(recv(ends[0], &(char){}, 1, 0)));
 }
 
 static void epoll_reports_an_edge_once(void) {
@@ -98,7 +98,7 @@ static void epoll_reports_an_edge_once(void) {
     int fd = eventfd(0, 0), epoll = epoll_create1(0);
     epoll_ctl(epoll, EPOLL_CTL_ADD, fd, &event);
     later(write_word, fd);
-    report(epoll_pwait2(epoll, &event, 1, &(struct timespec){100, 0}, NULL));
+    report(epoll_pwait2(epoll, &event, 1, &(struct timespec){100, 0}, nullptr));
     report(epoll_wait(epoll, &event, 1, LATER_MS));
 }
 
@@ -139,7 +139,7 @@ static void a_blocking_write_transfers_everything_in_order(void) {
         pthread_t reader;
         void *sum;
         if (i < 2 ? pipe(ends) : socketpair(AF_UNIX, SOCK_STREAM, 0, ends)) return;
-        pthread_create(&reader, NULL, sum_until_the_end, (void *)(intptr_t)ends[0]);
+        pthread_create(&reader, nullptr, sum_until_the_end, (void *)(intptr_t)ends[0]);
         ssize_t size = i == 0   ? write(ends[1], large, sizeof large)
                        : i == 1 ? writev(ends[1], pieces, 3)
                                 : sendmsg(ends[1], &(struct msghdr){.msg_iov = pieces, .msg_iovlen = 3}, 0);
@@ -159,7 +159,7 @@ static void signal_parent(long number) {
 static void an_interrupted_write_returns_what_it_has_written(void) {
     int ends[2];
     if (pipe(ends)) return;
-    sigaction(SIGUSR1, &(struct sigaction){.sa_handler = on_signal, .sa_flags = SA_RESTART}, NULL);
+    sigaction(SIGUSR1, &(struct sigaction){.sa_handler = on_signal, .sa_flags = SA_RESTART}, nullptr);
     later_in_child(signal_parent, SIGUSR1);
     report(write(ends[1], large, sizeof large) == fcntl(ends[1], F_GETPIPE_SZ));
     printf("%d\n", fcntl(ends[1], F_GETFL) & O_NONBLOCK);
@@ -168,9 +168,9 @@ static void an_interrupted_write_returns_what_it_has_written(void) {
 static void splice_waits_for_its_input(void) {
     int in[2], out[2];
     if (pipe(in) || pipe(out)) return;
-    printf("%s\n", outcome(splice(in[0], NULL, out[1], NULL, 100, SPLICE_F_NONBLOCK)));
+    printf("%s\n", outcome(splice(in[0], nullptr, out[1], nullptr, 100, SPLICE_F_NONBLOCK)));
     later(write_word, in[1]);
-    report(splice(in[0], NULL, out[1], NULL, 100, 0));
+    report(splice(in[0], nullptr, out[1], nullptr, 100, 0));
 }
 
 static void round_trips_through_pipes_take_little_time(void) {
@@ -198,7 +198,7 @@ static void a_loop_of_calls_that_never_block_lets_others_run(void) {
         _exit(0);
     }
     close(ends[1]);
-    while (recv(ends[0], (char[8]){0}, 8, MSG_DONTWAIT) < 0) continue;
+    while (recv(ends[0], (char[8]){}, 8, MSG_DONTWAIT) < 0) continue;
     while (poll(&(struct pollfd){ends[0], POLLIN}, 1, 0) == 0) continue;
     while (!(poll(&(struct pollfd){ends[0], 0}, 1, 0))) sched_yield();
     printf("ended\n");
@@ -237,7 +237,7 @@ static void an_unconnected_socket_does_not_disturb_other_waits(void) {
     fd_set writable;
     FD_ZERO(&writable);
     FD_SET(fd, &writable);
-    printf("%d\n", select(fd + 1, NULL, &writable, NULL, NULL));
+    printf("%d\n", select(fd + 1, nullptr, &writable, nullptr, nullptr));
     later(write_word, other);
     report(poll(&(struct pollfd){other, POLLIN}, 1, LONG_MS));
 }

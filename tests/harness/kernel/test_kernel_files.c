@@ -49,7 +49,7 @@ static void a_reader_of_a_fifo_waits_for_a_writer(void) {
         int fd = open("fifo", O_RDONLY);
         printf("%s ", timing(LATER_MS));
         printf("%zd\n", read(fd, &byte, 1));
-        wait(NULL);
+        wait(nullptr);
         close(fd);
     }
 }
@@ -67,7 +67,7 @@ static void interrupt(long pid) {
 }
 
 static void a_signal_ends_the_wait_for_a_fifo(void) {
-    sigaction(SIGUSR1, &(struct sigaction){.sa_handler = on_signal}, NULL);
+    sigaction(SIGUSR1, &(struct sigaction){.sa_handler = on_signal}, nullptr);
     mkfifo("fifo", 0600);
     for (int mode = O_RDONLY; mode <= O_WRONLY; mode++) {
         later(interrupt, getpid());
@@ -89,7 +89,7 @@ static void open_waits_for_the_holder_of_a_lease(void) {
     sigset_t broken;
     sigemptyset(&broken);
     sigaddset(&broken, SIGIO);
-    sigprocmask(SIG_BLOCK, &broken, NULL);
+    sigprocmask(SIG_BLOCK, &broken, nullptr);
     close(creat("file", 0600));
     int fd = open("file", O_RDONLY);
     printf("%s ", outcome(fcntl(fd, F_SETLEASE, F_RDLCK)));
@@ -98,10 +98,10 @@ static void open_waits_for_the_holder_of_a_lease(void) {
         printf("%s\n", timing(LATER_MS));
         _exit(0);
     }
-    sigwaitinfo(&broken, NULL);
+    sigwaitinfo(&broken, nullptr);
     sleep_ms(LATER_MS);
     fcntl(fd, F_SETLEASE, F_UNLCK);
-    wait(NULL);
+    wait(nullptr);
 }
 
 static uint64_t ns_of(struct timespec time) {
@@ -109,7 +109,7 @@ static uint64_t ns_of(struct timespec time) {
 }
 
 static struct stat status_of(const char *path) {
-    struct stat st = {0};
+    struct stat st = {};
     if (lstat(path, &st)) perror(path);
     return st;
 }
@@ -182,7 +182,7 @@ static void times_that_a_program_sets_are_kept(void) {
     TIMED(write(fd, "x", 1) + futimens(fd, (struct timespec[]){{0, UTIME_OMIT}, {7, 8}}));
     print_set_times();
     print_times("file");
-    TIMED(utimensat(AT_FDCWD, "file", NULL, 0));
+    TIMED(utimensat(AT_FDCWD, "file", nullptr, 0));
     print_times("file");
 }
 
@@ -233,8 +233,8 @@ static void the_status_of_every_kind_of_file_repeats(void) {
     int ends[2];
     if (pipe(ends) || dup2(ends[0], 9) < 0 || creat("file", 0600) < 0) return;
     for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
-        struct statx st = {0};
-        struct statfs system = {0};
+        struct statx st = {};
+        struct statfs system = {};
         statx(AT_FDCWD, paths[i], 0, STATX_ALL | STATX_MNT_ID, &st);
         statfs(paths[i], &system);
         if (i == 0) st.stx_ino = 0; /* the runs of this test share a file system */
@@ -248,8 +248,8 @@ static void shared_memory_has_simulated_times(void) {
     struct shmid_ds st;
     int id = shmget(IPC_PRIVATE, 1, 0600);
     shmctl(id, IPC_STAT, &st);
-    printf("%ld %d\n", st.shm_atime, labs(st.shm_ctime - time(NULL)) < 600);
-    shmctl(id, IPC_RMID, NULL);
+    printf("%ld %d\n", st.shm_atime, labs(st.shm_ctime - time(nullptr)) < 600);
+    shmctl(id, IPC_RMID, nullptr);
 }
 
 #define CHANGES_AT_ONCE 70000 /* Linux queues 16,384 by default */
@@ -259,7 +259,7 @@ static const char *inotify_queue_is_long(void) {
     FILE *in = fopen("/proc/sys/fs/inotify/max_queued_events", "re");
     bool is_short = in && fgets(text, sizeof text, in) && atol(text) < CHANGES_AT_ONCE;
     if (in) fclose(in);
-    return is_short ? NULL : "the queue of inotify is too long to fill";
+    return is_short ? nullptr : "the queue of inotify is too long to fill";
 }
 
 static void lost_changes_of_files_are_reported(void) {
@@ -271,7 +271,7 @@ static void lost_changes_of_files_are_reported(void) {
 
 static void mincore_checks_its_arguments(void) {
     unsigned char in_memory[4] = {0, 0, 0, 0};
-    char *pages = mmap(NULL, 3 * 4096, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE, -1, 0);
+    char *pages = mmap(nullptr, 3 * 4096, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE, -1, 0);
     printf("%s ", outcome(mincore(pages, 2 * 4096 + 1, in_memory)));
     printf("%d%d%d%d ", in_memory[0], in_memory[1], in_memory[2], in_memory[3]);
     printf("%s ", outcome(mincore(pages + 1, 1, in_memory)));
@@ -283,7 +283,7 @@ static void mincore_checks_its_arguments(void) {
 static void mincore_hides_the_real_memory(void) {
     static unsigned char in_memory[5000];
     size_t size = sizeof in_memory * 4096;
-    mincore(mmap(NULL, size, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0), size, in_memory);
+    mincore(mmap(nullptr, size, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0), size, in_memory);
     puts(memchr(in_memory, 0, sizeof in_memory) ? "some" : "all");
 }
 

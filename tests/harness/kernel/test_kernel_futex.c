@@ -17,15 +17,15 @@ static long wake_op(const void *changed, size_t count, uint32_t op, int operand,
 }
 
 static void *wait_on(void *futex) {
-    syscall(SYS_futex, futex, FUTEX_WAIT_PRIVATE, 0, NULL);
-    return NULL;
+    syscall(SYS_futex, futex, FUTEX_WAIT_PRIVATE, 0, nullptr);
+    return nullptr;
 }
 
 /* Returns when a new thread waits on the futex. It starts on another one, because a requeue shows that it is asleep. */
 static pthread_t start_waiter(int32_t *futex) {
     static int32_t initial;
     pthread_t thread;
-    pthread_create(&thread, NULL, wait_on, &initial);
+    pthread_create(&thread, nullptr, wait_on, &initial);
     while (syscall(SYS_futex, &initial, FUTEX_CMP_REQUEUE_PRIVATE, 0, 1L, futex, 0) == 0) sleep_ms(1);
     return thread;
 }
@@ -49,7 +49,7 @@ static void wake_op_compares_signed_numbers(void) {
             pthread_t waiter = start_waiter(&second);
             printf("%ld", wake_op(&second, 1, FUTEX_OP_SET, 7, comparison, compared));
             syscall(SYS_futex, &second, FUTEX_WAKE_PRIVATE, 1);
-            pthread_join(waiter, NULL);
+            pthread_join(waiter, nullptr);
         }
         printf(" ");
     }
@@ -63,8 +63,8 @@ static void wake_op_wakes_at_least_one_waiter_of_each_futex(void) {
 
 static void wake_op_refuses_bad_arguments(void) {
     static const int32_t read_only = 1;
-    int32_t pair[2] = {0};
-    const void *const addresses[] = {NULL, &read_only, (char *)pair + 1};
+    int32_t pair[2] = {};
+    const void *const addresses[] = {nullptr, &read_only, (char *)pair + 1};
     for (size_t i = 0; i < 3; i++)
         printf("%s ", outcome(wake_op(addresses[i], 1, FUTEX_OP_SET, 1, FUTEX_OP_CMP_EQ, 0)));
     printf("%s ", outcome(wake_op(&second, 1, FUTEX_OP_XOR + 1, 1, FUTEX_OP_CMP_EQ, 0)));

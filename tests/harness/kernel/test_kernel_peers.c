@@ -21,7 +21,7 @@ static void serve_idly(void) {
 }
 
 static void serve_with_full_buffers(void) {
-    send(accept(listener_at(PEER, PORT, 8), NULL, NULL), big, sizeof big, MSG_NOSIGNAL);
+    send(accept(listener_at(PEER, PORT, 8), nullptr, nullptr), big, sizeof big, MSG_NOSIGNAL);
     pause();
 }
 
@@ -41,7 +41,7 @@ static void reboot_peer(struct kernel *k) {
 }
 
 static void reset_connections(struct kernel *k) {
-    kernel_reset_connections(k, 0, 1, NULL);
+    kernel_reset_connections(k, 0, 1, nullptr);
 }
 
 static void show_timed(const char *what, long result, uint32_t ms) {
@@ -97,7 +97,7 @@ static void a_fault_resets_a_connection_with_full_buffers(void) {
 
 static void show_unacknowledged(int fd) {
     int queued = -1;
-    struct tcp_info info = {0};
+    struct tcp_info info = {};
     write_byte(fd);
     sleep_ms(10);
     ioctl(fd, SIOCOUTQ, &queued);

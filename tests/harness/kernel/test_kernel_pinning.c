@@ -13,13 +13,13 @@
 
 static void *sleep_in_thread(void *unused) {
     sleep_ms(2 * LATER_MS);
-    return NULL;
+    return nullptr;
 }
 
 static void all_threads_follow_harrow_to_another_cpu(void) {
     pthread_t threads[PROBE_THREADS - 1];
-    for (size_t i = 0; i < PROBE_THREADS - 1; i++) pthread_create(&threads[i], NULL, sleep_in_thread, NULL);
-    for (size_t i = 0; i < PROBE_THREADS - 1; i++) pthread_join(threads[i], NULL);
+    for (size_t i = 0; i < PROBE_THREADS - 1; i++) pthread_create(&threads[i], nullptr, sleep_in_thread, nullptr);
+    for (size_t i = 0; i < PROBE_THREADS - 1; i++) pthread_join(threads[i], nullptr);
     puts("they have");
 }
 
@@ -52,7 +52,8 @@ static void move(struct kernel *k) {
 
 static const char *has_one_cpu(void) {
     cpu_set_t cpus;
-    return sched_getaffinity(0, sizeof cpus, &cpus) || CPU_COUNT(&cpus) < 2 ? "this test may use only one CPU" : NULL;
+    return sched_getaffinity(0, sizeof cpus, &cpus) || CPU_COUNT(&cpus) < 2 ? "this test may use only one CPU"
+                                                                            : nullptr;
 }
 
 static const struct probe probes[] = {

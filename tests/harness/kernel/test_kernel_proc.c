@@ -34,7 +34,7 @@ static void files_that_vary_on_linux_repeat(void) {
     glob("{/proc/{uptime,stat,meminfo,cpuinfo,loadavg,vmstat,diskstats,mounts,net/dev,sys/fs/file-nr},"
          "/proc/{[2-9],self/task/*}/{stat,statm,status,io,schedstat,mountinfo,cgroup,maps,smaps_rollup,fdinfo/1},"
          "/proc/1/stat,/sys/devices/system/node/node0/meminfo,/sys/class/net/lo/statistics/rx_bytes}",
-         GLOB_BRACE, NULL, &found);
+         GLOB_BRACE, nullptr, &found);
     for (size_t i = 0; i < found.gl_pathc; i++) printf("%s: %s", found.gl_pathv[i], text_of(found.gl_pathv[i]));
     globfree(&found);
 }

@@ -39,15 +39,15 @@ static void *take_turns(void *ctx) {
         pthread_mutex_unlock(&shared.lock);
         if (i % 5 == me) usleep(1000);
     }
-    return NULL;
+    return nullptr;
 }
 
 /* The order of turns depends on which thread is woken first. */
 static void threads_take_their_turns_in_the_same_order_each_time(void) {
     pthread_t all[4];
     int names[4] = {0, 1, 2, 3};
-    for (int i = 0; i < 4; i++) pthread_create(&all[i], NULL, take_turns, &names[i]);
-    for (int i = 0; i < 4; i++) pthread_join(all[i], NULL);
+    for (int i = 0; i < 4; i++) pthread_create(&all[i], nullptr, take_turns, &names[i]);
+    for (int i = 0; i < 4; i++) pthread_join(all[i], nullptr);
     printf("%s\n", shared.order);
 }
 
@@ -68,22 +68,22 @@ static void a_parent_waits_for_its_children(void) {
     report(waitpid(child, &status, 0));
     later_in_child(exit_with, 8);
     report(waitid(P_ALL, 0, &info, WEXITED));
-    printf("%d %d %s\n", WEXITSTATUS(status), info.si_status, outcome(wait(NULL)));
+    printf("%d %d %s\n", WEXITSTATUS(status), info.si_status, outcome(wait(nullptr)));
 }
 
 static void spawn_reports_success_and_failure(void) {
-    char *argv[] = {"sh", "-c", "echo one | cat; exit 3", NULL};
+    char *argv[] = {"sh", "-c", "echo one | cat; exit 3", nullptr};
     pid_t child;
     int status;
-    printf("%s\n", strerrorname_np(posix_spawn(&child, "/nowhere", NULL, NULL, argv, environ)));
-    if (posix_spawn(&child, "/bin/sh", NULL, NULL, argv, environ) == 0 && waitpid(child, &status, 0) == child)
+    printf("%s\n", strerrorname_np(posix_spawn(&child, "/nowhere", nullptr, nullptr, argv, environ)));
+    if (posix_spawn(&child, "/bin/sh", nullptr, nullptr, argv, environ) == 0 && waitpid(child, &status, 0) == child)
         printf("%d\n", WEXITSTATUS(status));
 }
 
 static void execute_echo(long unused) {
-    execl("/nowhere", "echo", NULL);
+    execl("/nowhere", "echo", nullptr);
     printf("%s\n", strerrorname_np(errno));
-    execl("/bin/sh", "sh", "-c", "sleep 0.01; echo executed", NULL);
+    execl("/bin/sh", "sh", "-c", "sleep 0.01; echo executed", nullptr);
 }
 
 static void any_thread_may_call_exec(void) {
@@ -105,7 +105,7 @@ static void threads_outlive_the_main_thread(void) {
 
 static const char *lacks_pidfds_of_threads(void) {
     int pidfd = (int)syscall(SYS_pidfd_open, gettid(), O_EXCL);
-    return close(pidfd) ? "it needs Linux 6.9" : NULL;
+    return close(pidfd) ? "it needs Linux 6.9" : nullptr;
 }
 
 static void post(long semaphore) {
@@ -116,8 +116,8 @@ static void post(long semaphore) {
 static void a_futex_is_shared_at_two_addresses(void) {
     int file = memfd_create("memory", 0);
     if (ftruncate(file, sizeof(sem_t))) return;
-    sem_t *here = mmap(NULL, sizeof *here, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
-    sem_t *there = mmap(NULL, sizeof *there, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
+    sem_t *here = mmap(nullptr, sizeof *here, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
+    sem_t *there = mmap(nullptr, sizeof *there, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
     sem_init(here, 1, 0);
     later_in_child(post, (long)there);
     report(sem_wait(here));
@@ -135,9 +135,9 @@ static void requeue_then_wake(long unused) {
 
 static void a_futex_times_out_or_is_requeued(void) {
     report(syscall(SYS_futex, futexes, FUTEX_WAIT_PRIVATE, 0, &(struct timespec){0, LATER_MS * NS_PER_MS}));
-    printf("%s\n", outcome(syscall(SYS_futex, futexes, FUTEX_WAIT_PRIVATE, 1, NULL)));
+    printf("%s\n", outcome(syscall(SYS_futex, futexes, FUTEX_WAIT_PRIVATE, 1, nullptr)));
     later(requeue_then_wake, 0);
-    report(syscall(SYS_futex, futexes, FUTEX_WAIT_PRIVATE, 0, NULL));
+    report(syscall(SYS_futex, futexes, FUTEX_WAIT_PRIVATE, 0, nullptr));
 }
 
 static void unlock(long fd) {
@@ -171,11 +171,11 @@ static void system_v_semaphores_and_queues_block(void) {
     later_in_child(raise_semaphore, semaphore);
     report(semop(semaphore, &(struct sembuf){.sem_op = -1}, 1));
     later_in_child(send_message, queue);
-    report(msgrcv(queue, (long[2]){0}, sizeof(long), 0, 0));
+    report(msgrcv(queue, (long[2]){}, sizeof(long), 0, 0));
 }
 
 static void an_unsupported_call_fails_and_is_listed(void) {
-    printf("%s\n", outcome(syscall(SYS_io_uring_setup, 1, NULL)));
+    printf("%s\n", outcome(syscall(SYS_io_uring_setup, 1, nullptr)));
 }
 
 static void an_unknown_call_fails_and_is_listed(void) {
@@ -183,7 +183,7 @@ static void an_unknown_call_fails_and_is_listed(void) {
 }
 
 static const struct probe probes[] = {
-    PROBE(threads_take_their_turns_in_the_same_order_each_time, NULL, .simulated_only = true),
+    PROBE(threads_take_their_turns_in_the_same_order_each_time, nullptr, .simulated_only = true),
     PROBE(a_parent_waits_for_its_children, "ok on time\nok on time\n7 8 ECHILD\n"),
     PROBE(spawn_reports_success_and_failure, "ENOENT\none\n3\n"),
     PROBE(any_thread_may_call_exec, "ENOENT\nexecuted\n"),

@@ -45,7 +45,7 @@ static void the_random_devices_never_end_or_repeat(void) {
 }
 
 static void getrandom_fills_a_buffer_of_any_size(void) {
-    char *pages = mmap(NULL, 8192, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    char *pages = mmap(nullptr, 8192, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     mprotect(pages + 4096, 4096, PROT_NONE);
     ssize_t size = getrandom(many, sizeof many, 0);
     printf("%zd %d %zd\n", size, ends_with_random_bytes(), getrandom(many, 0, GRND_NONBLOCK));
@@ -54,7 +54,7 @@ static void getrandom_fills_a_buffer_of_any_size(void) {
 }
 
 static void sendfile_cannot_read_real_random_numbers(void) {
-    puts(outcome(sendfile(STDOUT_FILENO, open("/dev/urandom", O_RDONLY | O_CLOEXEC), NULL, 8)));
+    puts(outcome(sendfile(STDOUT_FILENO, open("/dev/urandom", O_RDONLY | O_CLOEXEC), nullptr, 8)));
 }
 
 /* Calls the members of the class by their symbols, so that the tests need no C++ compiler. */
@@ -77,11 +77,11 @@ static void random_device_of_libstdcxx_comes_from_the_seed(void) {
 }
 
 static const struct probe probes[] = {
-    PROBE(random_numbers_come_from_the_seed, NULL, .depends_on_seed = true),
+    PROBE(random_numbers_come_from_the_seed, nullptr, .depends_on_seed = true),
     PROBE(the_random_devices_never_end_or_repeat, "1 1048584 1 1\n1 1048584 1 1\n1 1048584 1 1\nEBADF\n"),
     PROBE(getrandom_fills_a_buffer_of_any_size, "1048576 1 0\nEFAULT\nEINVAL\n"),
     PROBE(sendfile_cannot_read_real_random_numbers, "EINVAL\n", .simulated_only = true),
-    PROBE(random_device_of_libstdcxx_comes_from_the_seed, NULL, .depends_on_seed = true),
+    PROBE(random_device_of_libstdcxx_comes_from_the_seed, nullptr, .depends_on_seed = true),
 };
 
 PROBES_MAIN(probes)

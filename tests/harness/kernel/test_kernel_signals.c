@@ -33,14 +33,14 @@ static void on_signal(int number, siginfo_t *info, void *context) {
 
 static void handle(int number, int flags) {
     main_thread = pthread_self();
-    sigaction(number, &(struct sigaction){.sa_sigaction = on_signal, .sa_flags = flags | SA_SIGINFO}, NULL);
+    sigaction(number, &(struct sigaction){.sa_sigaction = on_signal, .sa_flags = flags | SA_SIGINFO}, nullptr);
 }
 
 static sigset_t block(int number) {
     sigset_t set;
     sigemptyset(&set);
     sigaddset(&set, number);
-    sigprocmask(SIG_BLOCK, &set, NULL);
+    sigprocmask(SIG_BLOCK, &set, nullptr);
     return set;
 }
 
@@ -72,12 +72,12 @@ static void a_signal_interrupts_every_kind_of_wait(void) {
     for (int i = 0; i < 7; i++) {
         later(signal_main_thread, SIGUSR1);
         switch (i) {
-        case 0: report(poll(NULL, 0, LONG_MS)); break;
-        case 1: report(select(0, NULL, NULL, NULL, NULL)); break;
-        case 2: report(epoll_wait(epoll, &(struct epoll_event){0}, 1, -1)); break;
+        case 0: report(poll(nullptr, 0, LONG_MS)); break;
+        case 1: report(select(0, nullptr, nullptr, nullptr, nullptr)); break;
+        case 2: report(epoll_wait(epoll, &(struct epoll_event){}, 1, -1)); break;
         case 3: report(pause()); break;
         case 4: report(sem_wait(&never)); break;
-        case 5: report(read(ends[0], &(char){0}, 1)); break;
+        case 5: report(read(ends[0], &(char){}, 1)); break;
         default: report(usleep(LONG_MS * 1000));
         }
     }
@@ -95,9 +95,9 @@ static void sa_restart_restarts_a_receive_but_not_a_poll(void) {
     handle(SIGUSR1, SA_RESTART);
     socketpair(AF_UNIX, SOCK_STREAM, 0, ends);
     later(signal_main_thread, SIGUSR1);
-    report(poll(NULL, 0, -1));
+    report(poll(nullptr, 0, -1));
     later(signal_then_write, ends[1]);
-    ssize_t size = recv(ends[0], &(char){0}, 1, 0);
+    ssize_t size = recv(ends[0], &(char){}, 1, 0);
     printf("%zd %s, %d handled\n", size, timing(2 * LATER_MS), handled);
 }
 
@@ -117,20 +117,20 @@ static void ignored_and_blocked_signals_do_not_end_a_wait(void) {
     later(signal_main_thread, SIGUSR1);
     later(signal_main_thread, SIGUSR2);
     later_in_child(do_nothing, 0); /* SIGCHLD is ignored by default */
-    const char *name = outcome(poll(NULL, 0, 2 * LATER_MS));
+    const char *name = outcome(poll(nullptr, 0, 2 * LATER_MS));
     printf("%s %s\n", name, timing(2 * LATER_MS));
 }
 
 static void the_exit_of_a_child_sends_sigchld(void) {
     handle(SIGCHLD, 0);
     later_in_child(do_nothing, 0);
-    report(poll(NULL, 0, LONG_MS));
+    report(poll(nullptr, 0, LONG_MS));
 }
 
 static void signal_own_process(long number) {
     sigset_t none;
     sigemptyset(&none);
-    pthread_sigmask(SIG_SETMASK, &none, NULL);
+    pthread_sigmask(SIG_SETMASK, &none, nullptr);
     kill(getpid(), (int)number);
 }
 
@@ -144,7 +144,7 @@ static void a_signal_for_the_process_goes_to_its_main_thread(void) {
 static void send_in_one_way(long way) {
     if (way == 0) sigqueue(getppid(), SIGUSR1, (union sigval){.sival_int = 7});
     if (way == 1) syscall(SYS_tkill, getppid(), SIGUSR1);
-    if (way == 2) syscall(SYS_pidfd_send_signal, syscall(SYS_pidfd_open, getppid(), 0), SIGUSR1, NULL, 0);
+    if (way == 2) syscall(SYS_pidfd_send_signal, syscall(SYS_pidfd_open, getppid(), 0), SIGUSR1, nullptr, 0);
     if (way == 3) kill(0, SIGUSR1);
 }
 
@@ -167,24 +167,24 @@ static void waits_with_a_mask_take_a_blocked_signal(void) {
         later_in_child(signal_parent, SIGUSR1);
         switch (i) {
         case 0: report(sigsuspend(&none)); break;
-        case 1: report(ppoll(NULL, 0, &(struct timespec){100, 0}, &none)); break;
-        case 2: report(pselect(0, NULL, NULL, NULL, NULL, &none)); break;
-        default: report(epoll_pwait(epoll, &(struct epoll_event){0}, 1, -1, &none));
+        case 1: report(ppoll(nullptr, 0, &(struct timespec){100, 0}, &none)); break;
+        case 2: report(pselect(0, nullptr, nullptr, nullptr, nullptr, &none)); break;
+        default: report(epoll_pwait(epoll, &(struct epoll_event){}, 1, -1, &none));
         }
     }
-    report(ppoll(NULL, 0, &(struct timespec){0, LATER_MS * NS_PER_MS}, &none));
-    sigprocmask(SIG_BLOCK, NULL, &now);
+    report(ppoll(nullptr, 0, &(struct timespec){0, LATER_MS * NS_PER_MS}, &none));
+    sigprocmask(SIG_BLOCK, nullptr, &now);
     printf("still blocked: %d\n", sigismember(&now, SIGUSR1));
     raise(SIGUSR1);
-    printf("%s\n", outcome(ppoll(NULL, 0, NULL, &none)));
+    printf("%s\n", outcome(ppoll(nullptr, 0, nullptr, &none)));
 }
 
 static void sigtimedwait_takes_a_signal_or_times_out(void) {
     sigset_t set = block(SIGUSR1);
-    report(sigtimedwait(&set, NULL, &(struct timespec){0, LATER_MS * NS_PER_MS}));
+    report(sigtimedwait(&set, nullptr, &(struct timespec){0, LATER_MS * NS_PER_MS}));
     later_in_child(signal_parent, SIGUSR1);
-    report(sigwaitinfo(&set, NULL));
-    printf("%s\n", outcome(sigtimedwait(&set, NULL, &(struct timespec){0})));
+    report(sigwaitinfo(&set, nullptr));
+    printf("%s\n", outcome(sigtimedwait(&set, nullptr, &(struct timespec){})));
 }
 
 /* This is how the processes of PostgreSQL wake each other. */
@@ -197,7 +197,7 @@ static void a_signalfd_becomes_ready(void) {
     later_in_child(signal_parent, SIGURG);
     report(epoll_wait(epoll, &event, 1, LONG_MS) - 1);
     printf("%d %d\n", epoll_wait(epoll, &event, 1, LONG_MS), poll(&(struct pollfd){fd, POLLIN}, 1, LONG_MS));
-    report(poll(NULL, 0, LATER_MS)); /* the signal is still pending */
+    report(poll(nullptr, 0, LATER_MS)); /* the signal is still pending */
     printf("%zd\n", read(fd, &info, sizeof info));
     later_in_child(signal_parent, SIGURG);
     report(read(fd, &info, sizeof info));
@@ -233,7 +233,7 @@ static void a_stopped_process_does_nothing_until_it_continues(void) {
     int ends[2], status;
     socketpair(AF_UNIX, SOCK_STREAM, 0, ends);
     pid_t child = fork();
-    if (child == 0 && read(ends[1], &(char){0}, 1) == 1) write_one_byte(ends[1]);
+    if (child == 0 && read(ends[1], &(char){}, 1) == 1) write_one_byte(ends[1]);
     sleep_ms(LATER_MS);
     kill(child, SIGSTOP);
     waitpid(child, &status, WUNTRACED);
@@ -252,10 +252,10 @@ static void a_child_dies_with_its_parent_if_it_asks_to(void) {
         int ready[2];
         socketpair(AF_UNIX, SOCK_STREAM, 0, ready);
         if (fork() == 0 && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0) write_one_byte(ready[1]);
-        _exit(read(ready[0], &(char){0}, 1) != 1);
+        _exit(read(ready[0], &(char){}, 1) != 1);
     }
     close(ends[1]);
-    printf("%zd\n", read(ends[0], &(char){0}, 1));
+    printf("%zd\n", read(ends[0], &(char){}, 1));
 }
 
 static void send_sigterm(struct kernel *k) {
@@ -304,7 +304,7 @@ static void control_c_ends_a_wait(void) {
         report(pause());
         _exit(0);
     }
-    wait(NULL);
+    wait(nullptr);
 }
 
 #define INTERRUPTED "EINTR on time, 1 handled\n"

@@ -13,12 +13,12 @@ static void reads_and_accept_time_out(void) {
     connect_pair(ends);
     set_timeout(ends[0], SO_RCVTIMEO, 40);
     set_timeout(listener, SO_RCVTIMEO, 40);
-    show("recv", recv(ends[0], &(char){0}, 1, 0));
+    show("recv", recv(ends[0], &(char){}, 1, 0));
     for (int i = 0; i < 3; i++) show("read", read_byte(ends[0]));
-    show("accept", accept(listener, NULL, NULL));
+    show("accept", accept(listener, nullptr, nullptr));
     client_of(LOCAL, PORT);
     await(listener, POLLIN);
-    show("an accepted socket inherits the timeout", read_byte(accept(listener, NULL, NULL)));
+    show("an accepted socket inherits the timeout", read_byte(accept(listener, nullptr, nullptr)));
     puts(timing(240));
 }
 
@@ -30,7 +30,7 @@ static void options_have_true_values(void) {
     int listener = listener_at(LOCAL, PORT, 1);
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         show("set", set_option(listener, names[i][0], names[i][1], names[i][2]));
-    int client = client_of(LOCAL, PORT), server = accept(listener, NULL, NULL);
+    int client = client_of(LOCAL, PORT), server = accept(listener, nullptr, nullptr);
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         printf("%d\n", get_option(server, names[i][0], names[i][1]));
     printf("%d %d %d %d\n", get_option(client, SOL_SOCKET, SO_DOMAIN), get_option(client, SOL_SOCKET, SO_PROTOCOL),
@@ -63,7 +63,7 @@ static void calls_out_of_order_fail(void) {
     int fd = socket_for(LOCAL, SOCK_STREAM), other = socket_for(LOCAL, SOCK_STREAM);
     show("read", read_byte(fd));
     show("write", write_byte(fd));
-    show("accept", accept(fd, NULL, NULL));
+    show("accept", accept(fd, nullptr, nullptr));
     show("shutdown", shutdown(socket_for(LOCAL, SOCK_STREAM), SHUT_RDWR));
     show("bind to another host's address", bind_at(fd, "192.0.2.1", PORT));
     show("bind to another family", bind_at(fd, "::1", PORT));
@@ -102,7 +102,7 @@ static void a_refusal_is_reported_once(void) {
     int listener = listener_at(LOCAL, PORT, 1);
     show("connect", connect_at(fd, LOCAL, PORT));
     show("write", write_byte(fd));
-    show("read", read_byte(accept(listener, NULL, NULL)));
+    show("read", read_byte(accept(listener, nullptr, nullptr)));
 }
 
 static void ignore_signal(int number) {
@@ -121,16 +121,16 @@ static void connect_waits_for_a_full_backlog(void) {
     show("timeout", connect_at(fd, LOCAL, PORT));
     puts(timing(80));
     set_timeout(fd, SO_SNDTIMEO, 0);
-    sigaction(SIGUSR1, &(struct sigaction){.sa_handler = ignore_signal}, NULL);
+    sigaction(SIGUSR1, &(struct sigaction){.sa_handler = ignore_signal}, nullptr);
     later(interrupt, getpid());
     show("signal", connect_at(fd, LOCAL, PORT));
-    accept(listener, NULL, NULL);
+    accept(listener, nullptr, nullptr);
     show("the attempt goes on", connect_at(fd, LOCAL, PORT));
 }
 
 static void listeners_share_a_port(void) {
     struct pollfd listeners[2];
-    int accepted[2] = {0};
+    int accepted[2] = {};
     for (int i = 0; i < 2; i++) {
         listeners[i] = (struct pollfd){.fd = socket_for(LOCAL, SOCK_STREAM), .events = POLLIN | POLLOUT};
         set_option(listeners[i].fd, SOL_SOCKET, SO_REUSEPORT, 1);
@@ -141,7 +141,7 @@ static void listeners_share_a_port(void) {
         close(client_of(LOCAL, PORT));
         poll(listeners, 2, -1);
         int chosen = !listeners[0].revents;
-        accepted[chosen] += close(accept(listeners[chosen].fd, NULL, NULL)) == 0;
+        accepted[chosen] += close(accept(listeners[chosen].fd, nullptr, nullptr)) == 0;
     }
     printf("%d %d\n", accepted[0] + accepted[1], accepted[0] && accepted[1]);
 }
@@ -175,7 +175,7 @@ static void shut_down(long fd) {
 static void a_listener_ends_its_waiters_and_its_queue(void) {
     int listener = listener_at(LOCAL, PORT, 1);
     later(shut_down, listener);
-    show("accept", accept(listener, NULL, NULL));
+    show("accept", accept(listener, nullptr, nullptr));
     listener = listener_at(LOCAL, PORT + 1, 1);
     int client = client_of(LOCAL, PORT + 1);
     await(listener, POLLIN);
@@ -186,9 +186,9 @@ static void a_listener_ends_its_waiters_and_its_queue(void) {
 static void accept_keeps_a_connection_for_which_no_descriptor_is_left(void) {
     int listener = listener_at(LOCAL, PORT, 1), client = client_of(LOCAL, PORT);
     setrlimit(RLIMIT_NOFILE, &(struct rlimit){(rlim_t)client + 1, (rlim_t)client + 2});
-    show("accept", accept(listener, NULL, NULL));
+    show("accept", accept(listener, nullptr, nullptr));
     setrlimit(RLIMIT_NOFILE, &(struct rlimit){(rlim_t)client + 2, (rlim_t)client + 2});
-    int server = accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    int server = accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
     printf("%d %d\n", fcntl(server, F_GETFD), (fcntl(server, F_GETFL) & O_NONBLOCK) != 0);
 }
 
@@ -198,7 +198,7 @@ static void a_deferred_connection_is_accepted_when_it_has_data(void) {
     int client = client_of(LOCAL, PORT);
     printf("%d\n", ready_soon(listener, POLLIN));
     write_byte(client);
-    show("read", read_byte(accept(listener, NULL, NULL)));
+    show("read", read_byte(accept(listener, nullptr, nullptr)));
 }
 
 static void a_socket_that_connects_again_stays_in_its_epoll(void) {
@@ -208,8 +208,8 @@ static void a_socket_that_connects_again_stays_in_its_epoll(void) {
     show("connect", connect_at(fd, LOCAL, PORT));
     int listener = listener_at(LOCAL, PORT, 1);
     show("connect", connect_at(fd, LOCAL, PORT));
-    write_byte(accept(listener, NULL, NULL));
-    event = (struct epoll_event){0};
+    write_byte(accept(listener, nullptr, nullptr));
+    event = (struct epoll_event){};
     epoll_wait(epoll, &event, 1, -1);
     printf("%u %llx\n", event.events, (unsigned long long)event.data.u64);
 }
@@ -222,7 +222,7 @@ static void a_connection_holds_its_port(void) {
 
 static void time_wait_holds_a_port_for_a_minute(void) {
     int listener = listener_at(LOCAL, PORT, 1), client = client_of(LOCAL, PORT);
-    close(accept(listener, NULL, NULL));
+    close(accept(listener, nullptr, nullptr));
     close(listener);
     read_byte(client);
     close(client);
@@ -242,7 +242,7 @@ static void a_port_in_time_wait_can_connect_again(void) {
         set_option(client, SOL_SOCKET, SO_REUSEADDR, 1);
         bind_at(client, LOCAL, PORT + 1);
         show("connect", connect_at(client, LOCAL, PORT));
-        int server = accept(listener, NULL, NULL);
+        int server = accept(listener, nullptr, nullptr);
         close(client);
         read_byte(server);
         close(server);
@@ -267,7 +267,7 @@ static void show_listed(const char *path, int fd) {
     char line[256], local[64], remote[64];
     unsigned state;
     unsigned long inode;
-    struct stat status = {0};
+    struct stat status = {};
     FILE *file = fopen(path, "r");
     fstat(fd, &status);
     while (fgets(line, sizeof line, file))
@@ -285,7 +285,7 @@ static void listeners_are_listed(void) {
 }
 
 static const char *without_ss(void) {
-    return access("/bin/ss", X_OK) ? "ss is not installed" : NULL;
+    return access("/bin/ss", X_OK) ? "ss is not installed" : nullptr;
 }
 
 static void ss_names_the_process_of_a_listener(void) {
@@ -296,20 +296,20 @@ static void ss_names_the_process_of_a_listener(void) {
 }
 
 static const struct probe probes[] = {
-    PROBE(reads_and_accept_time_out, NULL),
-    PROBE(options_have_true_values, NULL),
+    PROBE(reads_and_accept_time_out, nullptr),
+    PROBE(options_have_true_values, nullptr),
     PROBE(an_option_that_is_not_simulated_is_refused, "set: ENOPROTOOPT\n", .simulated_only = true,
           .finding = "option 60"),
     PROBE(another_family_is_refused, "packet: EAFNOSUPPORT\nmultipath TCP, without a finding: EPROTONOSUPPORT\n",
           .simulated_only = true, .finding = "family 17"),
     PROBE(a_listener_that_was_just_closed_refuses, "ECONNREFUSED on time\n"),
-    PROBE(calls_out_of_order_fail, NULL),
+    PROBE(calls_out_of_order_fail, nullptr),
     PROBE(a_closed_port_is_free_at_once, "listen: ok\nlisten: ok\nconnect: ECONNREFUSED\n"),
-    PROBE(a_refusal_is_reported_once, NULL),
+    PROBE(a_refusal_is_reported_once, nullptr),
     PROBE(connect_waits_for_a_full_backlog,
           "timeout: EINPROGRESS\ntimeout: EALREADY\non time\nsignal: EINTR\nthe attempt goes on: ok\n"),
     PROBE(listeners_share_a_port, "listen: ok\nlisten: ok\nwithout the option: EADDRINUSE\n64 1\n"),
-    PROBE(a_listener_on_any_address_takes_both_families, NULL),
+    PROBE(a_listener_on_any_address_takes_both_families, nullptr),
     PROBE(a_listener_ends_its_waiters_and_its_queue, "accept: EINVAL\nread: ECONNRESET\n"),
     PROBE(accept_keeps_a_connection_for_which_no_descriptor_is_left, "accept: EMFILE\n1 1\n"),
     PROBE(a_deferred_connection_is_accepted_when_it_has_data, "0\nread: ok\n"),
@@ -320,7 +320,7 @@ static const struct probe probes[] = {
     PROBE(a_socket_as_the_last_descriptor_is_a_finding, "socket: EMFILE\n", .simulated_only = true,
           .finding = "last descriptor"),
     PROBE(disconnecting_is_a_finding, "connect: EISCONN\n", .simulated_only = true, .finding = "AF_UNSPEC"),
-    PROBE(listeners_are_listed, NULL),
+    PROBE(listeners_are_listed, nullptr),
     PROBE(ss_names_the_process_of_a_listener, "1\nss: ok\n", .unavailable = without_ss),
 };
 

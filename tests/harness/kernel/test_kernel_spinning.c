@@ -30,14 +30,14 @@ static void raise_flag(long unused) {
 static void *act_after_a_while(void *action) {
     sleep_ms(LATER_MS);
     (*(void (**)(long))action)(0);
-    return NULL;
+    return nullptr;
 }
 
 static void meanwhile(void (*action)(long unused)) {
     static void (*kept)(long);
     pthread_t thread;
     kept = action;
-    pthread_create(&thread, NULL, act_after_a_while, &kept);
+    pthread_create(&thread, nullptr, act_after_a_while, &kept);
     pthread_detach(thread);
 }
 
@@ -50,10 +50,10 @@ static void a_loop_with_pause_ends_when_its_flag_is_set(void) {
 static void a_loop_of_loads_ends_even_if_all_signals_are_blocked(void) {
     sigset_t mask;
     sigfillset(&mask);
-    sigprocmask(SIG_SETMASK, &mask, NULL);
+    sigprocmask(SIG_SETMASK, &mask, nullptr);
     meanwhile(raise_flag);
     while (!flag) continue;
-    sigprocmask(SIG_SETMASK, NULL, &mask);
+    sigprocmask(SIG_SETMASK, nullptr, &mask);
     printf("%s, SIGTRAP is blocked: %d\n", timing(LATER_MS), sigismember(&mask, SIGTRAP));
 }
 
@@ -85,7 +85,7 @@ static void a_test_and_set_lock_works_across_processes(void) {
     struct {
         atomic_flag lock;
         int count;
-    } *shared = mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    } *shared = mmap(nullptr, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     pid_t child = fork();
     for (int i = 0; i < 3; i++) {
         while (atomic_flag_test_and_set(&shared->lock)) continue;
@@ -95,7 +95,7 @@ static void a_test_and_set_lock_works_across_processes(void) {
         atomic_flag_clear(&shared->lock);
     }
     if (child == 0) _exit(0);
-    waitpid(child, NULL, 0);
+    waitpid(child, nullptr, 0);
     printf("%d, %s\n", shared->count, timing(30));
 }
 
@@ -118,7 +118,7 @@ static void a_loop_that_takes_a_lock_lets_others_have_it(void) {
 
 static void *raise_flag_now(void *unused) {
     flag = 1;
-    return NULL;
+    return nullptr;
 }
 
 /* The registers are the same in each round: only memory shows the progress. */
@@ -126,7 +126,7 @@ static void a_long_computation_is_not_interrupted(void) {
     static uint64_t rounds;
     static volatile uint64_t sum;
     pthread_t thread;
-    pthread_create(&thread, NULL, raise_flag_now, NULL);
+    pthread_create(&thread, nullptr, raise_flag_now, nullptr);
     __asm__ volatile("1: addq $256, %0; cmpq %1, %0; jne 1b" : "+m"(rounds) : "r"(UINT64_C(256) * COMPUTING_ROUNDS));
     for (uint64_t i = 0; i < COMPUTING_ROUNDS; i++) sum = sum * 31 + i;
     printf("another thread has run: %d, %s\n", flag, timing(0));
@@ -142,17 +142,17 @@ static void *raise_flag_when_woken(void *semaphore) {
     prctl(PR_SET_NAME, "C2 CompilerThread0");
     sem_wait(semaphore);
     /* These calls take the clock so far ahead that the thread must wait. */
-    for (int i = 0; i < 500; i++) syscall(SYS_getrandom, NULL, 0, 0);
-    return raise_flag_now(NULL);
+    for (int i = 0; i < 500; i++) syscall(SYS_getrandom, nullptr, 0, 0);
+    return raise_flag_now(nullptr);
 }
 
 static void a_compiler_of_java_runs_when_it_is_woken(void) {
     sem_t semaphore;
     pthread_t thread;
     if (!getenv("IS_JAVA") && symlink("/proc/self/exe", "java") == 0 && setenv("IS_JAVA", "1", 1) == 0)
-        execl("./java", "java", __func__, NULL);
+        execl("./java", "java", __func__, nullptr);
     sem_init(&semaphore, 0, 0);
-    pthread_create(&thread, NULL, raise_flag_when_woken, &semaphore);
+    pthread_create(&thread, nullptr, raise_flag_when_woken, &semaphore);
     sleep_ms(1);
     sem_post(&semaphore);
     printf("it has run: %d\n", flag);
@@ -168,14 +168,14 @@ static void the_affinity_can_be_read_and_narrowed(void) {
     CPU_SET(first, &set);
     printf("one: %s\n", outcome(sched_setaffinity(getpid(), sizeof set, &set)));
     sched_getaffinity(gettid(), sizeof set, &set);
-    syscall(SYS_getcpu, &now, NULL, NULL);
+    syscall(SYS_getcpu, &now, nullptr, nullptr);
     printf("%d allowed, and running there: %d\n", CPU_COUNT(&set), now == first);
     printf("odd size: %s\n", outcome(sched_getaffinity(0, sizeof set - 1, &set)));
     printf("no such thread: %s\n", outcome(sched_getaffinity(INT32_MAX, sizeof set, &set)));
 }
 
 static void the_scheduling_policy_is_always_the_normal_one(void) {
-    const struct sched_param none = {0};
+    const struct sched_param none = {};
     printf("%d", sched_setscheduler(0, SCHED_IDLE, &none));
     printf(" %d", sched_getscheduler(0) == SCHED_OTHER);
     printf(" %d\n", sched_setscheduler(0, SCHED_OTHER, &none));

@@ -169,7 +169,7 @@ static void data_within_a_host_has_arrived_when_the_call_returns(void) {
     int listener = listener_at(LOCAL, PORT, 1), client = socket_for(LOCAL, SOCK_STREAM | SOCK_NONBLOCK);
     show("connect", connect_at(client, LOCAL, PORT));
     show("write", write_byte(client));
-    show("read", recv(accept(listener, NULL, NULL), big, 1, MSG_DONTWAIT));
+    show("read", recv(accept(listener, nullptr, nullptr), big, 1, MSG_DONTWAIT));
 }
 
 static void write_ten(long fd) {
@@ -203,7 +203,7 @@ static void a_cork_holds_data_for_a_while(void) {
 
 static void a_read_can_discard_data(void) {
     int ends[2];
-    char *volatile nowhere = NULL;
+    char *volatile nowhere = nullptr;
     connect_pair(ends);
     send(ends[0], "abcd", 4, 0);
     await(ends[1], POLLIN);
@@ -309,7 +309,7 @@ static void a_long_accept_queue_keeps_its_connections_in_order(void) {
         close(fd);
     }
     for (int i = 0, got = -1; i < CLIENTS; i++) {
-        int fd = accept(listener, NULL, NULL);
+        int fd = accept(listener, nullptr, nullptr);
         right += read(fd, &got, sizeof got) == sizeof got && got == i;
         close(fd);
     }
@@ -331,10 +331,10 @@ static const struct probe probes[] = {
     PROBE(a_peek_and_a_raised_mark_wait_for_all_their_bytes, "0\n5\n10\n"),
     PROBE(a_long_accept_queue_keeps_its_connections_in_order, "700\n", .simulated_only = true),
     PROBE(an_address_without_a_host_is_unreachable, "connect: EHOSTUNREACH\non time\n", .simulated_only = true),
-    PROBE(connections_look_like_those_of_linux, NULL),
+    PROBE(connections_look_like_those_of_linux, nullptr),
     PROBE(a_large_send_and_waitall_transfer_everything, "1 z 0\n"),
     PROBE(many_small_writes_all_arrive, "900\n"),
-    PROBE(a_linger_time_of_zero_resets, NULL),
+    PROBE(a_linger_time_of_zero_resets, nullptr),
     PROBE(a_connection_with_full_buffers_is_reset, "write: ECONNRESET\nwrite: EPIPE\n"),
     PROBE(data_within_a_host_has_arrived_when_the_call_returns, "connect: EINPROGRESS\nwrite: ok\nread: ok\n",
           .simulated_only = true), /* a Linux under load may be late */

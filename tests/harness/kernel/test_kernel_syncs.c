@@ -25,7 +25,7 @@ static void bad_syncs_fail(void) {
     say(fdatasync(-1));
     say(syncfs(-1));
     say(syncfs(path));
-    say(msync(NULL, 4096, MS_SYNC));
+    say(msync(nullptr, 4096, MS_SYNC));
     say(write(read_only, "x", 1));
 }
 
@@ -65,7 +65,7 @@ static void fallocate_reserves_and_zeroes(void) {
 
 static const char *o_direct_unavailable(void) {
     int fd = open("/dev/shm", O_TMPFILE | O_WRONLY | O_DIRECT, 0600);
-    return fd < 0 || close(fd) ? "tmpfs has O_DIRECT only since Linux 6.6" : NULL;
+    return fd < 0 || close(fd) ? "tmpfs has O_DIRECT only since Linux 6.6" : nullptr;
 }
 
 static void o_direct_writes_only_whole_sectors(void) {
@@ -92,15 +92,15 @@ static void lap(long result) {
 static void only_syncs_take_time(void) {
     char text[] = "abc";
     int plain = open("a", O_RDWR | O_CREAT, 0600), synced = open("b", O_WRONLY | O_CREAT | O_DSYNC, 0600);
-    void *shared = mmap(NULL, 3, PROT_READ, MAP_SHARED, plain, 0),
-         *own = mmap(NULL, 3, PROT_READ, MAP_PRIVATE, plain, 0);
+    void *shared = mmap(nullptr, 3, PROT_READ, MAP_SHARED, plain, 0),
+         *own = mmap(nullptr, 3, PROT_READ, MAP_PRIVATE, plain, 0);
     lap(0);
     lap(write(plain, text, 3));
     lap(write(synced, text, 0));
     lap(msync(own, 3, MS_SYNC));
     lap(write(synced, text, 3));
     lap(pwritev2(plain, &(struct iovec){text, 2}, 1, 0, RWF_DSYNC));
-    lap(copy_file_range(plain, &(off_t){0}, synced, NULL, 3, 0));
+    lap(copy_file_range(plain, &(off_t){}, synced, nullptr, 3, 0));
     lap(msync(shared, 3, MS_SYNC));
     lap(syncfs(plain));
 }
@@ -111,7 +111,7 @@ static void on_alarm(int signal_number) {
 
 static void a_signal_does_not_interrupt_a_sync(void) {
     int fd = open("a", O_WRONLY | O_CREAT | O_SYNC, 0600);
-    sigaction(SIGALRM, &(struct sigaction){.sa_handler = on_alarm}, NULL);
+    sigaction(SIGALRM, &(struct sigaction){.sa_handler = on_alarm}, nullptr);
     lap(0);
     ualarm(100, 0);
     lap(write(fd, "abc", 3));
@@ -155,9 +155,9 @@ static void asynchronous_io_completes(void) {
     say_events(1, &(struct timespec){0, 20000000});
     printf("%s, ", timing(20));
     later(submit_write, fd);
-    say_events(1, NULL);
+    say_events(1, nullptr);
     printf("%ld submitted, ", syscall(SYS_io_submit, context, 3, requests));
-    say_events(2, NULL);
+    say_events(2, nullptr);
     eventfd_read((int)notify, &signalled);
     printf("%s %lu ", back, signalled);
     say(syscall(SYS_io_submit, context, 1, requests + 2));

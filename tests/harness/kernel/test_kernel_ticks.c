@@ -49,20 +49,20 @@ static atomic_bool done;
 
 static void *finish(void *ctx) {
     done = true;
-    return NULL;
+    return nullptr;
 }
 
 static void a_loop_that_reads_the_counter_lets_other_threads_run(void) {
     pthread_t thread;
-    pthread_create(&thread, NULL, finish, NULL);
+    pthread_create(&thread, nullptr, finish, nullptr);
     while (!done) __asm__ volatile("rdtsc" ::: "rax", "rdx");
-    pthread_join(thread, NULL);
+    pthread_join(thread, nullptr);
     puts("done");
 }
 
 static const struct probe probes[] = {
     PROBE(cputicks_of_go_reads_the_clock, "40\n", .simulated_only = true),
-    PROBE(a_go_program_reads_urandom_from_the_seed, NULL, .depends_on_seed = true),
+    PROBE(a_go_program_reads_urandom_from_the_seed, nullptr, .depends_on_seed = true),
     PROBE(a_breakpoint_instruction_reaches_its_handler, "trapped\n"),
     PROBE(a_loop_that_reads_the_counter_lets_other_threads_run, "done\n"),
 };

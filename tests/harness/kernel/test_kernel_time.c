@@ -36,13 +36,13 @@ static void sleeping_takes_simulated_time_by_every_clock(void) {
     sleep(1);
     usleep(500000);
     poll(&nobody, 1, 500);
-    select(0, NULL, NULL, NULL, &(struct timeval){1, 0});
+    select(0, nullptr, nullptr, nullptr, &(struct timeval){1, 0});
     clock_gettime(CLOCK_MONOTONIC, &until);
     until.tv_sec += 2;
-    clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &until, NULL);
-    gettimeofday(&day, NULL);
+    clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &until, nullptr);
+    gettimeofday(&day, nullptr);
     printf("%.2f %.2f %ld %ld\n", reading(CLOCK_MONOTONIC) - monotonic, reading(CLOCK_REALTIME) - wall,
-           (long)time(NULL), (long)day.tv_sec);
+           (long)time(nullptr), (long)day.tv_sec);
 }
 
 static void read_many_times(int times) {
@@ -50,13 +50,13 @@ static void read_many_times(int times) {
 }
 
 static void readings_never_go_backwards_between_processes(void) {
-    uint64_t *seen = mmap(NULL, sizeof *seen, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    uint64_t *seen = mmap(nullptr, sizeof *seen, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (fork() == 0) {
         read_many_times(1000);
         *seen = clock_ns(CLOCK_MONOTONIC);
         _exit(0);
     }
-    wait(NULL);
+    wait(nullptr);
     printf("%d\n", clock_ns(CLOCK_MONOTONIC) >= *seen);
 }
 
@@ -73,14 +73,14 @@ static void *finish(void *ctx) {
     sleep_ms(10);
     read_many_times(10000);
     done = true;
-    return NULL;
+    return nullptr;
 }
 
 static void a_loop_that_polls_the_clock_lets_other_threads_run(void) {
     pthread_t thread;
-    pthread_create(&thread, NULL, finish, NULL);
-    while (!done) time(NULL);
-    pthread_join(thread, NULL);
+    pthread_create(&thread, nullptr, finish, nullptr);
+    while (!done) time(nullptr);
+    pthread_join(thread, nullptr);
     puts("done");
 }
 
@@ -96,12 +96,12 @@ static void each_clock_id_works_or_fails_as_on_linux(void) {
     for (size_t i = 0; i < sizeof ids / sizeof *ids; i++) {
         struct timespec now;
         printf("%d: %s", ids[i], outcome(clock_gettime(ids[i], &now)));
-        printf(" %s", outcome(syscall(SYS_clock_gettime, ids[i], NULL)));
+        printf(" %s", outcome(syscall(SYS_clock_gettime, ids[i], nullptr)));
         if (ids[i] != -1)
-            printf(" %s", outcome(syscall(SYS_clock_nanosleep, ids[i], TIMER_ABSTIME, &(struct timespec){0}, NULL)));
+            printf(" %s", outcome(syscall(SYS_clock_nanosleep, ids[i], TIMER_ABSTIME, &(struct timespec){}, nullptr)));
         putchar('\n');
     }
-    puts(outcome(nanosleep(&(struct timespec){0, 1000000000}, NULL)));
+    puts(outcome(nanosleep(&(struct timespec){0, 1000000000}, nullptr)));
 }
 
 static void on_signal(int signal_number) {
@@ -112,7 +112,7 @@ static void interrupt(long arg) {
 }
 
 static void an_interrupted_sleep_returns_the_remaining_time(void) {
-    struct timespec left = {0};
+    struct timespec left = {};
     signal(SIGUSR1, on_signal);
     later(interrupt, 0);
     const char *result = outcome(nanosleep(&(struct timespec){1000, 0}, &left));
@@ -146,7 +146,8 @@ static void only_an_absolute_sleep_follows_a_jump_forward(void) {
     clock_gettime(CLOCK_REALTIME, &until);
     until.tv_sec += 2;
     bool absolute = fork() == 0;
-    clock_nanosleep(CLOCK_REALTIME, absolute ? TIMER_ABSTIME : 0, absolute ? &until : &(struct timespec){2, 0}, NULL);
+    clock_nanosleep(CLOCK_REALTIME, absolute ? TIMER_ABSTIME : 0, absolute ? &until : &(struct timespec){2, 0},
+                    nullptr);
     puts(timing(absolute ? LATER_MS : 2000));
 }
 
@@ -166,11 +167,11 @@ static void a_slow_clock_never_goes_backwards(void) {
 static void a_program_sets_the_clock_of_its_host(void) {
     if (!is_simulated()) return;
     printf("%s", outcome(clock_settime(CLOCK_REALTIME, &(struct timespec){2000000000, 0})));
-    printf(" %ld", (long)time(NULL));
-    printf(" %s", outcome(settimeofday(&(struct timeval){1000000000, 0}, NULL)));
-    printf(" %ld", (long)time(NULL));
+    printf(" %ld", (long)time(nullptr));
+    printf(" %s", outcome(settimeofday(&(struct timeval){1000000000, 0}, nullptr)));
+    printf(" %ld", (long)time(nullptr));
     printf(" %s", outcome(adjtimex(&(struct timex){.modes = ADJ_SETOFFSET, .time = {-5, 0}})));
-    printf(" %ld", (long)time(NULL));
+    printf(" %ld", (long)time(nullptr));
     printf(" %s", outcome(clock_settime(CLOCK_MONOTONIC, &(struct timespec){2000000000, 0})));
     printf(" %s", outcome(clock_settime(CLOCK_REALTIME, &(struct timespec){-1, 0})));
     printf(" %s\n", timing(0));
@@ -183,11 +184,11 @@ static void set_the_clock_and_stay(void) {
 
 static void setting_the_clock_does_not_reach_another_host(void) {
     sleep(1);
-    printf("%ld\n", (long)time(NULL));
+    printf("%ld\n", (long)time(nullptr));
 }
 
 static void adjtimex_reads_simulated_time_and_changes_the_speed(void) {
-    struct timex state = {0}, faster = {.modes = ADJ_TICK, .tick = 11000};
+    struct timex state = {}, faster = {.modes = ADJ_TICK, .tick = 11000};
     if (!is_simulated()) return;
     int result = adjtimex(&state);
     printf("%d %ld", result, (long)state.time.tv_sec);
@@ -210,7 +211,7 @@ static uint64_t used_ms(const struct rusage *u) {
 
 static void *compute(void *ctx) {
     compute_ms(30);
-    return NULL;
+    return nullptr;
 }
 
 static void only_a_busy_thread_uses_processor_time(void) {
@@ -219,8 +220,8 @@ static void only_a_busy_thread_uses_processor_time(void) {
     clockid_t own, process;
     if (pthread_getcpuclockid(pthread_self(), &own) || clock_getcpuclockid(getpid(), &process)) return;
     uint64_t own_ns = clock_ns(own), process_ns = clock_ns(process);
-    pthread_create(&thread, NULL, compute, NULL);
-    pthread_join(thread, NULL);
+    pthread_create(&thread, nullptr, compute, nullptr);
+    pthread_join(thread, nullptr);
     sleep_ms(100);
     getrusage(RUSAGE_SELF, &usage);
     printf("%d %d %d\n", clock_ns(own) - own_ns < (is_simulated() ? 1 : 100) * NS_PER_MS,
@@ -231,7 +232,7 @@ static sem_t request, reply;
 
 static void *serve_requests(void *ctx) {
     while (sem_wait(&request) == 0) sem_post(&reply);
-    return NULL;
+    return nullptr;
 }
 
 /* As Erlang's scheduler does, it polls between the requests that it hands to another thread. */
@@ -239,10 +240,10 @@ static void a_thread_that_works_with_another_is_held_only_briefly(void) {
     pthread_t thread;
     sem_init(&request, 0, 0);
     sem_init(&reply, 0, 0);
-    pthread_create(&thread, NULL, serve_requests, NULL);
+    pthread_create(&thread, nullptr, serve_requests, nullptr);
     uint64_t began_ns = monotonic_ns();
     for (int i = 0; i < 2000; i++) {
-        poll(NULL, 0, 0);
+        poll(nullptr, 0, 0);
         sem_post(&request);
         sem_wait(&reply);
     }
@@ -251,7 +252,7 @@ static void a_thread_that_works_with_another_is_held_only_briefly(void) {
 }
 
 static void work_in_slices(size_t count) {
-    for (size_t i = 0; i < count; i++) poll(NULL, 0, 0);
+    for (size_t i = 0; i < count; i++) poll(nullptr, 0, 0);
 }
 
 static void work_between_polls_costs_only_its_calls(void) {
@@ -301,7 +302,7 @@ static void a_thread_that_only_polls_skips_time_and_is_woken_at_once(void) {
 
 static void a_sleep_on_the_processor_clock_waits_for_other_threads(void) {
     later(compute_ms, 1000000);
-    int result = clock_nanosleep(CLOCK_PROCESS_CPUTIME_ID, 0, &(struct timespec){0, 5 * NS_PER_MS}, NULL);
+    int result = clock_nanosleep(CLOCK_PROCESS_CPUTIME_ID, 0, &(struct timespec){0, 5 * NS_PER_MS}, nullptr);
     printf("%d %s\n", result, timing(LATER_MS + 4));
     _exit(0);
 }
@@ -316,11 +317,11 @@ static void the_processor_time_of_a_child_goes_to_its_parent(void) {
     struct rusage child, children;
     struct tms before, after;
     siginfo_t info;
-    sigaction(SIGCHLD, &(struct sigaction){.sa_sigaction = on_child, .sa_flags = SA_SIGINFO | SA_RESTART}, NULL);
+    sigaction(SIGCHLD, &(struct sigaction){.sa_sigaction = on_child, .sa_flags = SA_SIGINFO | SA_RESTART}, nullptr);
     pid_t pid = later_in_child(compute_ms, 40);
     waitid(P_PID, (id_t)pid, &info, WEXITED | WNOWAIT);
     times(&before);
-    wait4(pid, NULL, 0, &child);
+    wait4(pid, nullptr, 0, &child);
     clock_t uptime_ticks = times(&after);
     getrusage(RUSAGE_CHILDREN, &children);
     printf("%ld %ld %ld %lu %lu %ld\n", child_ticks, before.tms_cutime, after.tms_cutime, used_ms(&child) / 10,
@@ -333,7 +334,7 @@ static const struct probe probes[] = {
     PROBE(no_sleep_looks_too_short, "1\n"),
     PROBE(a_loop_that_polls_the_clock_lets_other_threads_run, "done\n", .finding = "polled"),
     PROBE(a_long_loop_that_polls_the_clock_needs_few_readings, "1 1\n", .simulated_only = true, .finding = "polled"),
-    PROBE(each_clock_id_works_or_fails_as_on_linux, NULL),
+    PROBE(each_clock_id_works_or_fails_as_on_linux, nullptr),
     PROBE(an_interrupted_sleep_returns_the_remaining_time, "EINTR 1\n"),
     PROBE(an_absolute_wait_follows_a_jump_back, "ETIMEDOUT on time\n", .act = jump_back),
     PROBE(only_an_absolute_sleep_follows_a_jump_forward, "on time\non time\n", .act = jump_forward),

@@ -29,15 +29,15 @@ static void timers_expire_in_simulated_time(void) {
     int fd = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
     struct pollfd p = {.fd = fd, .events = POLLIN};
     uint64_t count = 0, none = 0;
-    timerfd_settime(fd, 0, &every, NULL);
+    timerfd_settime(fd, 0, &every, nullptr);
     if (read(fd, &none, sizeof none) > 0) return;
     poll(&p, 1, -1);
     usleep(1200000); /* two more */
     if (read(fd, &count, sizeof count) < 0) return;
     every.it_value.tv_sec = every.it_interval.tv_nsec = 0;
-    timerfd_settime(fd, 0, &every, NULL);
+    timerfd_settime(fd, 0, &every, nullptr);
     signal(SIGALRM, on_signal);
-    setitimer(ITIMER_REAL, &alarms, NULL);
+    setitimer(ITIMER_REAL, &alarms, nullptr);
     pause();
     pause();
     sleep(1);
@@ -51,12 +51,12 @@ static struct itimerspec after_ms(uint32_t first_ms, uint32_t period_ms) {
 
 static void set_timerfd(int fd, uint32_t first_ms, uint32_t period_ms) {
     struct itimerspec setting = after_ms(first_ms, period_ms);
-    timerfd_settime(fd, 0, &setting, NULL);
+    timerfd_settime(fd, 0, &setting, nullptr);
 }
 
 static void set_timer(timer_t timer, uint32_t first_ms, uint32_t period_ms) {
     struct itimerspec setting = after_ms(first_ms, period_ms);
-    timer_settime(timer, 0, &setting, NULL);
+    timer_settime(timer, 0, &setting, nullptr);
 }
 
 static long expiries(int fd) {
@@ -90,8 +90,8 @@ static void a_timerfd_checks_its_arguments_and_forgets_expiries_when_set(void) {
     int fd = timerfd_create(CLOCK_REALTIME, TFD_NONBLOCK);
     puts(outcome(timerfd_create(CLOCK_PROCESS_CPUTIME_ID, 0)));
     puts(outcome(timerfd_create(CLOCK_MONOTONIC, 1)));
-    puts(outcome(timerfd_settime(fd, 4, &value, NULL)));
-    puts(outcome(timerfd_settime(fd, 0, &(struct itimerspec){.it_value.tv_nsec = -1}, NULL)));
+    puts(outcome(timerfd_settime(fd, 4, &value, nullptr)));
+    puts(outcome(timerfd_settime(fd, 0, &(struct itimerspec){.it_value.tv_nsec = -1}, nullptr)));
     puts(outcome(timerfd_gettime(STDOUT_FILENO, &value)));
     puts(outcome(timerfd_gettime(1000, &value)));
     puts(outcome(write(fd, &value, 8)));
@@ -113,11 +113,11 @@ static void speed_up(struct kernel *k) {
 }
 
 static void absolute_timers_follow_a_jump_or_are_canceled(void) {
-    struct itimerspec soon = {.it_value.tv_sec = time(NULL) + 10}, late = {.it_value.tv_sec = time(NULL) + 1000};
+    struct itimerspec soon = {.it_value.tv_sec = time(nullptr) + 10}, late = {.it_value.tv_sec = time(nullptr) + 1000};
     int fds[3];
     for (int i = 0; i < 3; i++) fds[i] = timerfd_create(CLOCK_REALTIME, 0);
-    timerfd_settime(fds[0], TFD_TIMER_ABSTIME, &soon, NULL);
-    timerfd_settime(fds[1], TFD_TIMER_ABSTIME | TFD_TIMER_CANCEL_ON_SET, &late, NULL);
+    timerfd_settime(fds[0], TFD_TIMER_ABSTIME, &soon, nullptr);
+    timerfd_settime(fds[1], TFD_TIMER_ABSTIME | TFD_TIMER_CANCEL_ON_SET, &late, nullptr);
     set_timerfd(fds[2], 10000, 0);
     for (int i = 0; i < 3; i++) {
         const char *result = outcome(expiries(fds[i]));
@@ -130,18 +130,18 @@ static void offset_program(struct kernel *k) {
 }
 
 static void absolute_times_count_on_the_clock_of_their_program(void) {
-    time_t before = time(NULL);
-    struct itimerspec until = {0};
+    time_t before = time(nullptr);
+    struct itimerspec until = {};
     int fd = timerfd_create(CLOCK_REALTIME, 0);
     sleep_ms(1000);
     clock_gettime(CLOCK_REALTIME, &until.it_value);
     printf("%ld", (long)(until.it_value.tv_sec - before) / 100);
 
     until.it_value.tv_sec++;
-    clock_nanosleep(CLOCK_REALTIME, TIMER_ABSTIME, &until.it_value, NULL);
+    clock_nanosleep(CLOCK_REALTIME, TIMER_ABSTIME, &until.it_value, nullptr);
     printf(" %s", timing(2000));
     until.it_value.tv_sec++;
-    timerfd_settime(fd, TFD_TIMER_ABSTIME, &until, NULL);
+    timerfd_settime(fd, TFD_TIMER_ABSTIME, &until, nullptr);
     expiries(fd);
     printf(" %s\n", timing(3000));
 }
@@ -157,7 +157,7 @@ static sigset_t block(int signal_number) {
     sigset_t set;
     sigemptyset(&set);
     sigaddset(&set, signal_number);
-    pthread_sigmask(SIG_BLOCK, &set, NULL);
+    pthread_sigmask(SIG_BLOCK, &set, nullptr);
     return set;
 }
 
@@ -215,7 +215,7 @@ static void timers_on_processor_time_expire_only_while_a_thread_is_busy(void) {
         last_signal = 0;
         signal(signals[i], on_signal);
         if (i < 2)
-            setitimer(i ? ITIMER_PROF : ITIMER_VIRTUAL, &(struct itimerval){.it_value.tv_usec = 20000}, NULL);
+            setitimer(i ? ITIMER_PROF : ITIMER_VIRTUAL, &(struct itimerval){.it_value.tv_usec = 20000}, nullptr);
         else
             set_timer(signal_timer(CLOCK_THREAD_CPUTIME_ID, SIGUSR1, 0), 20, 0);
         sleep_ms(40);
@@ -231,7 +231,7 @@ static void fork_clears_an_alarm(void) {
         printf("%u\n", alarm(0));
         return;
     }
-    wait(NULL);
+    wait(nullptr);
     printf("%d\n", alarm(0) > 500);
 }
 
@@ -240,7 +240,7 @@ static void exec_keeps_an_alarm_and_deletes_posix_timers(void) {
     if (fork() == 0) {
         set_timer(signal_timer(CLOCK_MONOTONIC, SIGUSR1, 0), 1000, 0);
         alarm(2);
-        execlp("sleep", "sleep", "10", NULL);
+        execlp("sleep", "sleep", "10", nullptr);
     }
     wait(&status);
     printf("%s %s\n", sigabbrev_np(WTERMSIG(status)), timing(2000));
@@ -250,7 +250,7 @@ static const struct probe probes[] = {
     PROBE(timers_expire_in_simulated_time, "3 expiries, signal 14, 1 s left\n", .simulated_only = true),
     PROBE(a_timerfd_is_shared_by_dup_and_fork, "1 on time\n"),
     PROBE(a_closed_timerfd_leaves_its_epoll, "1 0\n"),
-    PROBE(a_timerfd_checks_its_arguments_and_forgets_expiries_when_set, NULL),
+    PROBE(a_timerfd_checks_its_arguments_and_forgets_expiries_when_set, nullptr),
     PROBE(absolute_timers_follow_a_jump_or_are_canceled, "ok on time\nECANCELED on time\nok on time\n",
           .act = jump_forward),
     PROBE(absolute_times_count_on_the_clock_of_their_program, "1 on time on time\n", .act = offset_program),

@@ -48,7 +48,7 @@ static void talk_to(const char *address) {
     struct mmsghdr messages[2] = {{{.msg_iov = buffers, .msg_iovlen = 1}}, {{.msg_iov = buffers, .msg_iovlen = 2}}};
     printf("%d\n", sendmmsg(fd, messages, 2, 0));
     for (int i = 0; i < 2; i++) {
-        recvmmsg(fd, messages, 1, 0, NULL);
+        recvmmsg(fd, messages, 1, 0, nullptr);
         printf("%u %d\n", messages[0].msg_len, messages[0].msg_hdr.msg_flags == MSG_TRUNC);
     }
     connect_at(fd, address, PORT + 1);

@@ -102,7 +102,7 @@ static uint8_t fake_submit(struct world *w, uint32_t client, const struct world_
     struct fake *f = fake_of(w);
     if (op->through) return fake_probe(f, client, op);
     if (completion_is_due(f)) f->submits_before_completions++;
-    struct fake_answer a = {OP_OK, 10 * NS_PER_MS, NULL};
+    struct fake_answer a = {OP_OK, 10 * NS_PER_MS, nullptr};
     if (f->answer) a = f->answer(f, w->caller.history, op->op);
     f->submits++;
     if (++f->open > f->open_max) f->open_max = f->open;
@@ -150,7 +150,7 @@ static struct node_status fake_node_status(const struct world *w, uint8_t node) 
 
 static const char *fake_violation(const struct world *w, const char **invariant) {
     const struct fake *f = (const struct fake *)w;
-    if (!f->violation_at_ns || f->now_ns < f->violation_at_ns) return NULL;
+    if (!f->violation_at_ns || f->now_ns < f->violation_at_ns) return nullptr;
     *invariant = "one-leader";
     return "n1 and n2 both lead term 7";
 }

@@ -69,8 +69,8 @@ void bench_connect(struct bench *b) { /* the bench has moved since bench_new ret
 
 void bench_run(struct bench *b, struct steady *workload, struct steady *final_reads) {
     bench_connect(b);
-    b->scenario.workload = workload ? &workload->base : NULL;
-    b->scenario.final_reads = final_reads ? &final_reads->base : NULL;
+    b->scenario.workload = workload ? &workload->base : nullptr;
+    b->scenario.final_reads = final_reads ? &final_reads->base : nullptr;
     phases_run(b->r);
     judge_run(b->r, &b->result);
 }
@@ -84,7 +84,7 @@ const struct check_result *check_named(const struct bench *b, const char *name) 
     for (size_t i = 0; i < b->result.checks_count; i++)
         if (strcmp(b->result.checks[i].name, name) == 0) return &b->result.checks[i];
     fail_msg("no check is named %s", name);
-    return NULL;
+    return nullptr;
 }
 
 void assert_contains(const char *text, const char *part) {

@@ -14,7 +14,7 @@ static void expect_line(const char *seconds, double seeds_per_minute, const char
     char *text;
     size_t size;
     FILE *out = open_memstream(&text, &size);
-    json_t *cpu = json_loads(seconds, 0, NULL);
+    json_t *cpu = json_loads(seconds, 0, nullptr);
     cpu_print(out, cpu, seeds_per_minute);
     fclose(out);
     assert_string_equal(text, expected);
@@ -45,5 +45,5 @@ int main(void) {
         cmocka_unit_test(a_hunt_has_its_rate),
         cmocka_unit_test(a_cheap_run_has_no_line),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -72,5 +72,5 @@ int main(void) {
         cmocka_unit_test(each_cause_has_its_time_its_nodes_and_its_subjects),
         cmocka_unit_test(a_member_may_exit_while_it_joins_or_leaves),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

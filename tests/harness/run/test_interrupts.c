@@ -45,7 +45,7 @@ static const struct check_result *check_of(const struct run_result *r, const cha
     for (size_t i = 0; i < r->checks_count; i++)
         if (strcmp(r->checks[i].name, check) == 0) return &r->checks[i];
     fail_msg("there is no check %s", check);
-    return NULL;
+    return nullptr;
 }
 
 static void run_interrupted(const char *text, int signals, struct run_result *result) {
@@ -58,7 +58,7 @@ static void run_interrupted(const char *text, int signals, struct run_result *re
                             .seed = 1,
                             .observers.interrupts = &interrupted};
     struct runner *r = runner_new();
-    struct error e = {{0}};
+    struct error e = {};
     if (runner_run(r, &o, result, &e)) fail_msg("%s", e.text);
     runner_free(r);
 }
@@ -97,5 +97,5 @@ int main(void) {
         cmocka_unit_test(the_first_ends_a_run_in_order_and_the_second_at_once),
         cmocka_unit_test(a_slow_check_ends_and_a_quick_one_after_it_decides),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

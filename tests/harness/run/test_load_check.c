@@ -59,7 +59,7 @@ static void a_kind_that_fails_three_times_is_undecided(void **state) {
         struct sent_kind kind = {history_intern(h, "write"), as_step ? 1 : UINT32_MAX, .guess = NO_STRING};
         struct value step = history_pair(h, (struct value){.kind = VALUE_STRING, .string = kind.name}, NIL);
         struct facts f = {.history = h, .load = {.kinds = &kind, .kinds_count = 1}};
-        add_op(h, 1, 0, 1, OP_TXN, "x", history_list(h, NULL, 0), OP_OK, NIL);
+        add_op(h, 1, 0, 1, OP_TXN, "x", history_list(h, nullptr, 0), OP_OK, NIL);
         for (uint32_t failed = 1; failed <= 3; failed++) {
             add_op(h, 1, failed, failed, as_step ? OP_TXN : OP_WRITE, "x", history_list(h, &step, 1), OP_FAIL, NIL);
             struct check_result r = load_check(&f);
@@ -73,7 +73,7 @@ static void a_kind_that_fails_three_times_is_undecided(void **state) {
 
 static struct check_result checked(const struct history *h, const char *model) {
     struct check_result r;
-    checker_check(checker_find(model), h, &(struct check_options){0}, &r);
+    checker_check(checker_find(model), h, &(struct check_options){}, &r);
     return r;
 }
 
@@ -95,5 +95,5 @@ int main(void) {
         cmocka_unit_test(a_kind_that_fails_three_times_is_undecided),
         cmocka_unit_test(an_untested_key_does_not_hide_an_undecided_one),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

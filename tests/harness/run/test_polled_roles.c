@@ -30,11 +30,11 @@ static void answer(uint8_t role, uint64_t from_ns, uint64_t to_ns) {
 }
 
 static void no_answer(uint64_t now_ns) {
-    polled_roles_update(&roles, h, now_ns, 0, UINT32_MAX, &(struct node_status){0});
+    polled_roles_update(&roles, h, now_ns, 0, UINT32_MAX, &(struct node_status){});
 }
 
 static void expect_spans(const char *expected) {
-    struct buffer text = {0};
+    struct buffer text = {};
     for (const struct role_span *s = roles.spans; s < roles.spans + roles.count; s++)
         buffer_printf(&text, "%s%s %lu-%lu", text.size ? ", " : "",
                       s->role == ROLE_DOWN ? "down" : history_role_names[s->role], s->from_ns, s->to_ns);
@@ -81,5 +81,5 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_silent_leader_is_not_a_follower, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_node_is_down_until_it_is_ready, set_up, tear_down),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

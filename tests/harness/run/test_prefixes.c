@@ -31,7 +31,7 @@ static struct judge judge_of(const struct facts *f) {
 static bool is_blamed(const struct facts *f, const struct scenario_check *k) {
     struct judge j = judge_of(f);
     struct check_result r = judge_prefix(&j, k);
-    bool blamed = r.name != NULL;
+    bool blamed = r.name != nullptr;
     check_result_free(&r);
     return blamed;
 }
@@ -45,7 +45,7 @@ static enum verdict verdict_of(const struct facts *f, const struct scenario_chec
 }
 
 static size_t row_of(const struct scenario_check *k) {
-    return (size_t)(checker_find(k->model && *k->model ? k->model : "kv") - checkers_all(&(size_t){0}));
+    return (size_t)(checker_find(k->model && *k->model ? k->model : "kv") - checkers_all(&(size_t){}));
 }
 
 /* Returns the times of at most CUTS events, in ascending order. Half of them are the first events. */
@@ -104,7 +104,7 @@ static void try_registers(struct prng *p, uint32_t seed) {
         shape.ops = 3 + below(p, 5);
         shape.clients = 1 + below(p, 4);
         shape.values = seed % 8 ? 2 + below(p, 4) : 0;
-        try_history(seed % 4 ? history_random(p, &shape, 30) : history_valid(p, &shape), models[i], NULL, seed);
+        try_history(seed % 4 ? history_random(p, &shape, 30) : history_valid(p, &shape), models[i], nullptr, seed);
     }
 }
 
@@ -117,7 +117,7 @@ static void try_collections(struct prng *p, uint32_t seed) {
         shape.ops = 3 + below(p, 8);
         shape.clients = 1 + below(p, 4);
         shape.values = 3 * below(p, 2);
-        try_history(collection_random(p, &shape), models[kind], NULL, seed);
+        try_history(collection_random(p, &shape), models[kind], nullptr, seed);
     }
 }
 
@@ -125,9 +125,9 @@ static void try_coordination(struct prng *p, uint32_t seed) {
     static const char *const locks[] = {"owned-mutex",  "reentrant-mutex",        "semaphore",
                                         "fenced-mutex", "reentrant-fenced-mutex", "fencing"};
     for (size_t i = 0; i < sizeof locks / sizeof *locks; i++)
-        try_history(lock_random(p, seed % 2, i == 2 ? 2 : 1), locks[i], NULL, seed);
-    try_history(lease_random(p, 100000), "leases", NULL, seed);
-    try_history(tasks_random(p, 100000), "tasks", NULL, seed);
+        try_history(lock_random(p, seed % 2, i == 2 ? 2 : 1), locks[i], nullptr, seed);
+    try_history(lease_random(p, 100000), "leases", nullptr, seed);
+    try_history(tasks_random(p, 100000), "tasks", nullptr, seed);
 }
 
 static void try_streams(struct prng *p, uint32_t seed) {
@@ -135,9 +135,9 @@ static void try_streams(struct prng *p, uint32_t seed) {
     shape.ops = 3 + below(p, 10);
     shape.clients = 1 + below(p, 4);
     shape.keys = 1 + below(p, 3);
-    try_history(log_random(p, &shape), "log", NULL, seed);
+    try_history(log_random(p, &shape), "log", nullptr, seed);
     shape.values = 3 * below(p, 2);
-    try_history(watch_random(p, &shape), "watch", NULL, seed);
+    try_history(watch_random(p, &shape), "watch", nullptr, seed);
 }
 
 static void try_transactions(struct prng *p, uint32_t seed) {
@@ -147,7 +147,7 @@ static void try_transactions(struct prng *p, uint32_t seed) {
     try_history(transactions_random(p, TRANSACTIONS_LIST_APPEND), "list-append", consistency, seed);
     try_history(transactions_random(p, TRANSACTIONS_RW_REGISTER), "rw-register", consistency, seed);
     struct history_shape shape = {"kv", .ops = 6, .clients = 3, .keys = 1, .values = 3, .read_ppm = 400000};
-    try_history(history_random(p, &shape, 30), "rw-register", seed % 2 ? "sequential" : NULL, seed);
+    try_history(history_random(p, &shape, 30), "rw-register", seed % 2 ? "sequential" : nullptr, seed);
 }
 
 /* Returns a history of one client: each step has a function, and its argument and result as JSON. */
@@ -155,8 +155,8 @@ static struct history *by_hand(const char *const steps[][3], size_t count) {
     struct history *h = history_new();
     for (size_t i = 0; i < count; i++) {
         struct value argument, result;
-        assert_int_equal(history_value_parse(h, bytes_str(steps[i][1]), &argument, NULL), 0);
-        assert_int_equal(history_value_parse(h, bytes_str(steps[i][2]), &result, NULL), 0);
+        assert_int_equal(history_value_parse(h, bytes_str(steps[i][1]), &argument, nullptr), 0);
+        assert_int_equal(history_value_parse(h, bytes_str(steps[i][2]), &result, nullptr), 0);
         add_op(h, (uint32_t)i, 10 * i + 1, 10 * i + 5, history_function(h, steps[i][0]), "k", argument, OP_OK, result);
     }
     return h;
@@ -192,17 +192,18 @@ static void test_no_prefix_of_a_long_history_is_blamed(void **state) {
     for (uint32_t seed = first_seed(); seed < first_seed() + rounds(40); seed++) {
         for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
             struct bench_shape shape = {.ops = 400, .clients = 6, .keys = 4, .info_ppm = 20000, .stale = seed % 2};
-            try_history(rows[i].make(&shape, seed), rows[i].model, NULL, seed);
+            try_history(rows[i].make(&shape, seed), rows[i].model, nullptr, seed);
         }
     }
 }
 
 static void test_the_simple_models_blame_only_wrong_answers(void **state) {
     for (uint32_t wrong = 0; wrong < 2; wrong++) {
-        try_history(BY_HAND({"echo", "1", "1"}, {"echo", "2", wrong ? "3" : "2"}), "echo", NULL, 0);
-        try_history(BY_HAND({"generate", "null", "1"}, {"generate", "null", wrong ? "1" : "2"}), "unique-ids", NULL, 0);
+        try_history(BY_HAND({"echo", "1", "1"}, {"echo", "2", wrong ? "3" : "2"}), "echo", nullptr, 0);
+        try_history(BY_HAND({"generate", "null", "1"}, {"generate", "null", wrong ? "1" : "2"}), "unique-ids", nullptr,
+                    0);
         const char *write = "[[\"write\",1,1]]", *read = wrong ? "[[\"read\",1,2]]" : "[[\"read\",1,1]]";
-        try_history(BY_HAND({"txn", write, write}, {"txn", "[[\"read\",1,null]]", read}), "multi-register", NULL, 0);
+        try_history(BY_HAND({"txn", write, write}, {"txn", "[[\"read\",1,null]]", read}), "multi-register", nullptr, 0);
     }
 }
 
@@ -248,7 +249,7 @@ static void test_a_wrong_answer_excuses_what_was_not_yet_lost(void **state) {
     for (uint64_t wrong_ns = 20; wrong_ns <= 30; wrong_ns += 10) {
         struct facts f = {h, .setup.findings[FINDING_WRONG_ANSWER] = {"a wrong answer", wrong_ns}};
         struct judge j = judge_of(&f);
-        struct check_list list = {0};
+        struct check_list list = {};
         add_scenario_check(&j, &k, &list);
         check_outside_causes(&j, &list);
         assert_int_equal(list.items[list.count - 1].result.verdict, wrong_ns == 20 ? VERDICT_UNKNOWN : VERDICT_INVALID);
@@ -285,7 +286,7 @@ static bool try_scenario(const struct embedded_file *file, const char *target, u
         if (can_judge_prefix(&s->checks[i], s->workload_source)) checks[count++] = s->checks[i];
 
     struct runner *r = runner_new();
-    struct run_result result = {0};
+    struct run_result result = {};
     bool ran = count && s->target->runs_in_process && runner_run(r, &o, &result, &e) == 0;
     if (ran) {
         struct facts f = {.history = runner_history(r)};
@@ -333,5 +334,5 @@ int main(void) {
         cmocka_unit_test(test_each_model_was_tried),
     };
     checks_use_work_clock(true);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -14,7 +14,7 @@ static void expect_recovery(uint32_t clients, enum verdict verdict, const char *
     struct steady g = closed_loop(12);
     b.r->target = target_of("redis");
     b.fake->refuses_probes = 4;
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     assert_int_equal(check_named(&b, "recovers")->verdict, verdict);
     assert_contains(check_named(&b, "recovers")->detail, part);
     assert_int_equal(b.r->history->count, 12);
@@ -35,7 +35,7 @@ static void the_measured_range_contains_the_true_time(void **state) {
         struct bench b = bench_new(2);
         struct steady g = closed_loop(UINT32_MAX);
         b.fake->recovers_at_ns = NS_PER_S + took_ms * NS_PER_MS;
-        bench_run(&b, &g, NULL);
+        bench_run(&b, &g, nullptr);
 
         const struct check_result *c = check_named(&b, "recovers");
         double took_s = ns_to_seconds(took_ms * NS_PER_MS);
@@ -63,7 +63,7 @@ static void a_node_that_catches_up_does_not_hide_different_states(void **state) 
         struct steady g = closed_loop(4);
         b.fake->ops.node_status = status_with_two_problems;
         b.fake->test = &behind;
-        bench_run(&b, &g, NULL);
+        bench_run(&b, &g, nullptr);
         assert_int_equal(check_named(&b, "recovers")->verdict, VERDICT_INVALID);
         assert_int_equal(check_named(&b, "recovers")->nodes, 7u & ~(1u << behind));
         bench_free(&b);
@@ -77,5 +77,5 @@ int main(void) {
         cmocka_unit_test(the_measured_range_contains_the_true_time),
         cmocka_unit_test(a_node_that_catches_up_does_not_hide_different_states),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

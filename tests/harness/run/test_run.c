@@ -12,7 +12,7 @@
 static void completions_are_taken_before_invocations_of_the_same_instant(void **state) {
     struct bench b = bench_new(8);
     struct steady g = closed_loop(UINT32_MAX); /* every client's operation ends at the same instants */
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     assert_int_equal(b.fake->submits_before_completions, 0);
     assert_int_equal(b.fake->open_max, 8);
     assert_true(b.r->history->count >= 8 * 99);
@@ -36,7 +36,7 @@ static void counters_cover_only_the_main_phase(void **state) {
 static void the_generator_is_not_asked_while_no_client_is_free(void **state) {
     struct bench b = bench_new(2);
     struct steady g = closed_loop(UINT32_MAX);
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     assert_int_equal(g.asked_with_none_free, 0);
     bench_free(&b);
 }
@@ -45,7 +45,7 @@ static void open_loop_operations_keep_their_intended_time(void **state) {
     struct bench b = bench_new(1);
     struct steady g = closed_loop(UINT32_MAX);
     g.every_ns = NS_PER_MS; /* ten times faster than the one client can be */
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     const struct history *h = b.r->history;
     assert_true(h->count >= 99);
     for (uint32_t op = 0; op < h->count; op++) {
@@ -56,14 +56,14 @@ static void open_loop_operations_keep_their_intended_time(void **state) {
 }
 
 static struct fake_answer third_is_info(struct fake *f, const struct history *h, uint32_t op) {
-    return (struct fake_answer){op == 2 ? OP_INFO : OP_OK, 10 * NS_PER_MS, NULL};
+    return (struct fake_answer){op == 2 ? OP_INFO : OP_OK, 10 * NS_PER_MS, nullptr};
 }
 
 static void after_an_info_the_client_continues_as_a_new_process(void **state) {
     struct bench b = bench_new(3);
     struct steady g = closed_loop(9);
     b.fake->answer = third_is_info;
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     const uint32_t expected[] = {0, 1, 2, 0, 1, 5, 0, 1, 5};
     for (uint32_t op = 0; op < 9; op++) assert_int_equal(b.r->history->process[op], expected[op]);
     assert_int_equal(b.r->history->node[5], 2); /* the slot is still the third */
@@ -73,7 +73,7 @@ static void after_an_info_the_client_continues_as_a_new_process(void **state) {
 static void a_workload_that_is_over_ends_the_main_phase(void **state) {
     struct bench b = bench_new(2);
     struct steady g = closed_loop(4);
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     assert_int_equal(b.r->main_end_ns, 20 * NS_PER_MS);
     assert_int_equal(b.result.ops_ok, 4);
     bench_free(&b);
@@ -102,7 +102,7 @@ static void a_failing_generator_ends_the_run(void **state) {
 }
 
 static struct fake_answer at_once(struct fake *f, const struct history *h, uint32_t op) {
-    return (struct fake_answer){OP_OK, 0, NULL};
+    return (struct fake_answer){OP_OK, 0, nullptr};
 }
 
 static void time_that_stands_still_is_an_error_not_a_hang(void **state) {
@@ -120,7 +120,7 @@ static void a_broken_world_is_an_internal_error(void **state) {
     struct bench b = bench_new(1);
     bench_connect(&b);
     b.fake->breaks = true;
-    loop_run(b.r, NULL, NS_PER_S, false);
+    loop_run(b.r, nullptr, NS_PER_S, false);
     assert_int_equal(b.r->halt, HALT_BROKEN);
     bench_free(&b);
 }
@@ -145,9 +145,9 @@ static void final_reads_come_after_recovery_and_are_marked(void **state) {
 }
 
 static struct fake_answer first_two_reads_fail(struct fake *f, const struct history *h, uint32_t op) {
-    if (h->f[op] != OP_READ) return (struct fake_answer){OP_OK, 10 * NS_PER_MS, NULL};
+    if (h->f[op] != OP_READ) return (struct fake_answer){OP_OK, 10 * NS_PER_MS, nullptr};
     uint32_t *reads = f->test;
-    return (struct fake_answer){(*reads)++ < 2 ? OP_INFO : OP_OK, 10 * NS_PER_MS, NULL};
+    return (struct fake_answer){(*reads)++ < 2 ? OP_INFO : OP_OK, 10 * NS_PER_MS, nullptr};
 }
 
 static void final_reads_that_fail_are_tried_again(void **state) {
@@ -165,7 +165,7 @@ static void final_reads_that_fail_are_tried_again(void **state) {
 }
 
 static struct fake_answer reads_never_end_ok(struct fake *f, const struct history *h, uint32_t op) {
-    return (struct fake_answer){h->f[op] == OP_READ ? OP_FAIL : OP_OK, 10 * NS_PER_MS, NULL};
+    return (struct fake_answer){h->f[op] == OP_READ ? OP_FAIL : OP_OK, 10 * NS_PER_MS, nullptr};
 }
 
 static void final_reads_that_never_succeed_are_a_loss_of_liveness(void **state) {
@@ -182,7 +182,7 @@ static void final_reads_that_never_succeed_are_a_loss_of_liveness(void **state) 
 
 static struct fake_answer reads_fail_until(struct fake *f, const struct history *h, uint32_t op) {
     bool fails = h->f[op] == OP_READ && h->invoke_ns[op] < *(const uint64_t *)f->test;
-    return (struct fake_answer){fails ? OP_FAIL : OP_OK, 10 * NS_PER_MS, NULL};
+    return (struct fake_answer){fails ? OP_FAIL : OP_OK, 10 * NS_PER_MS, nullptr};
 }
 
 static void final_reads_get_the_time_to_settle(void **state) {
@@ -205,7 +205,7 @@ static void expect_not_recovered(void (*spoil)(struct fake *f), const char *miss
     struct bench b = bench_new(2);
     struct steady g = closed_loop(4);
     spoil(b.fake);
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     assert_int_equal(b.result.verdict, VERDICT_INVALID);
     assert_int_equal(check_named(&b, "recovers")->verdict, VERDICT_INVALID);
     assert_contains(check_named(&b, "recovers")->detail, missing);
@@ -246,14 +246,14 @@ static void a_cluster_that_does_not_recover_is_invalid_and_says_why(void **state
 }
 
 static struct fake_answer slow(struct fake *f, const struct history *h, uint32_t op) {
-    return (struct fake_answer){OP_INFO, 5 * NS_PER_S, NULL};
+    return (struct fake_answer){OP_INFO, 5 * NS_PER_S, nullptr};
 }
 
 static void operations_open_at_the_end_are_awaited(void **state) {
     struct bench b = bench_new(2);
     struct steady g = closed_loop(UINT32_MAX);
     b.fake->answer = slow;
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     assert_int_equal(b.result.ops_info, 2);
     for (uint32_t op = 0; op < 2; op++) assert_int_equal(b.r->history->status[op], OP_INFO);
     assert_int_equal(check_named(&b, "recovers")->verdict, VERDICT_VALID);
@@ -265,7 +265,7 @@ static void an_invariant_ends_the_run_and_decides_though_the_load_is_low(void **
     struct steady g = closed_loop(UINT32_MAX);
     b.fake->violation_at_ns = 100 * NS_PER_MS;
     b.scenario.min_ops = 500;
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     assert_int_equal(b.result.verdict, VERDICT_INVALID);
     assert_string_equal(run_deciding_check(&b.result)->name, "invariants");
     assert_string_equal(b.result.invariant, "one-leader");
@@ -281,7 +281,7 @@ static void without_invariants_there_is_no_such_check(void **state) {
     struct bench b = bench_new(2);
     struct steady g = closed_loop(4);
     b.options.invariants = false;
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     for (size_t i = 0; i < b.result.checks_count; i++) assert_string_not_equal(b.result.checks[i].name, "invariants");
     bench_free(&b);
 }
@@ -290,7 +290,7 @@ static void a_starved_run_is_unknown(void **state) {
     struct bench b = bench_new(2);
     struct steady g = closed_loop(4);
     b.scenario.min_ops = 5;
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     assert_int_equal(b.result.verdict, VERDICT_UNKNOWN);
     assert_string_equal(run_deciding_check(&b.result)->name, "load");
     bench_free(&b);
@@ -301,8 +301,8 @@ static void a_fault_without_effect_makes_the_run_unknown(void **state) {
     struct steady g = closed_loop(4);
     uint32_t fault = history_fault_start(b.r->history, 0, "cut", "n1 | n2", "#ff0000");
     history_fault_end(b.r->history, fault, 0, 0, 0);
-    b.r->injector.base.scopes = &(struct fault_scope){0}; /* each fault of a run has one */
-    bench_run(&b, &g, NULL);
+    b.r->injector.base.scopes = &(struct fault_scope){}; /* each fault of a run has one */
+    bench_run(&b, &g, nullptr);
     assert_int_equal(b.result.verdict, VERDICT_UNKNOWN);
     assert_string_equal(run_deciding_check(&b.result)->name, "faults");
     assert_contains(b.result.why, "cut");
@@ -314,7 +314,7 @@ static void an_interrupted_run_is_unknown(void **state) {
     struct steady g = closed_loop(UINT32_MAX);
     static volatile sig_atomic_t interrupted = 2;
     b.options.observers.interrupts = &interrupted;
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     assert_int_equal(b.r->halt, HALT_INTERRUPTED);
     assert_int_equal(b.result.verdict, VERDICT_UNKNOWN);
     assert_contains(b.result.why, "interrupted");
@@ -327,7 +327,7 @@ static void a_check_with_an_unknown_model_is_unknown_itself(void **state) {
     struct scenario_check check = {.kind = CHECK_LINEARIZABLE, .name = "linearizable", .model = "no-such"};
     b.scenario.checks = &check;
     b.scenario.checks_count = 1;
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     assert_int_equal(b.result.verdict, VERDICT_UNKNOWN);
     assert_contains(b.result.why, "no-such");
     bench_free(&b);
@@ -382,7 +382,7 @@ static void a_scenario_runs_from_its_text_to_a_verdict_again_and_again(void **st
     uint64_t ops = 0;
     for (uint64_t i = 0; i < 3; i++) {
         struct run_result result;
-        struct error e = {{0}};
+        struct error e = {};
         assert_int_equal(run_text(r, with_kills, (struct run_options){.seed = 1}, &result, &e), 0);
         assert_int_equal(result.faults, 1);
         if (i == 0) ops = result.ops_ok;
@@ -396,7 +396,7 @@ static void a_scenario_runs_from_its_text_to_a_verdict_again_and_again(void **st
 static void a_kind_of_fault_left_out_never_reaches_the_world_and_is_not_judged(void **state) {
     struct runner *r = runner_new_with_maker(&fakes);
     struct run_result result;
-    struct error e = {{0}};
+    struct error e = {};
     assert_int_equal(run_text(r, with_kills, (struct run_options){.without = 1u << FAULT_KILL}, &result, &e), 0);
     assert_int_equal(fake_of(r->world)->faults_begun, 0);
     assert_int_equal(fake_of(r->world)->faults_ended, 0);
@@ -412,7 +412,7 @@ static void a_kind_of_fault_left_out_never_reaches_the_world_and_is_not_judged(v
 static void faults_left_out_keep_their_own_end_times(void **state) {
     struct runner *r = runner_new_with_maker(&fakes);
     struct run_result result;
-    struct error e = {{0}};
+    struct error e = {};
     const char *text = "return { nodes = 3, time = 5, min_ops = 1, workload = register { rate = 50 },\n"
                        "  nemesis = function(cluster)\n"
                        "    cluster:kill(1) cluster:kill(2)\n"
@@ -429,7 +429,7 @@ static void faults_left_out_keep_their_own_end_times(void **state) {
 static void active_faults_are_ended_before_settling(void **state) {
     struct runner *r = runner_new_with_maker(&fakes);
     struct run_result result;
-    struct error e = {{0}};
+    struct error e = {};
     const char *text = "return { nodes = 3, time = 5, min_ops = 1, workload = register { rate = 50 },\n"
                        "  nemesis = function(cluster) cluster:kill(2) sleep(1000) end }\n";
     assert_int_equal(run_text(r, text, (struct run_options){.seed = 1}, &result, &e), 0);
@@ -442,7 +442,7 @@ static void active_faults_are_ended_before_settling(void **state) {
 static void operations_of_a_lua_workload_come_at_their_times(void **state) {
     struct runner *r = runner_new_with_maker(&fakes);
     struct run_result result;
-    struct error e = {{0}};
+    struct error e = {};
     const char *text = "return { nodes = 3, time = 60, min_ops = 1, checks = { linearizable('register') },\n"
                        "  workload = generator { clients = 2, gen.phases(gen.sleep(2),\n"
                        "    gen.limit(30, gen.stagger(0.1, function() return { f = 'read', key = 'a' } end))) } }\n";
@@ -457,7 +457,7 @@ static void operations_of_a_lua_workload_come_at_their_times(void **state) {
 /* In the simulator: a hunt's runs on one runner must be those that `harrow run` makes alone. */
 static uint64_t trace_of(struct runner *r, struct bytes text, uint64_t seed) {
     struct run_result result;
-    struct error e = {{0}};
+    struct error e = {};
     struct run_options o = {.scenario_name = "swarm",
                             .scenario_text = text,
                             .target = target_of("raft"),
@@ -473,9 +473,9 @@ static uint64_t trace_of(struct runner *r, struct bytes text, uint64_t seed) {
 }
 
 static void a_used_runner_gives_the_trace_of_a_new_one(void **state) {
-    char *name = NULL;
+    char *name = nullptr;
     struct bytes text;
-    struct error e = {{0}};
+    struct error e = {};
     if (script_find("swarm", &name, &text, &e)) fail_msg("%s", e.text);
     struct runner *used = runner_new();
     for (uint64_t seed = 1; seed <= 12; seed++) {
@@ -491,8 +491,8 @@ static void a_used_runner_gives_the_trace_of_a_new_one(void **state) {
 static void bad_scenarios_and_options_are_refused_with_254(void **state) {
     struct runner *r = runner_new_with_maker(&fakes);
     struct run_result result;
-    struct error e = {{0}};
-    assert_int_equal(run_text(r, "return {\n nodes = = 3 }", (struct run_options){0}, &result, &e), 254);
+    struct error e = {};
+    assert_int_equal(run_text(r, "return {\n nodes = = 3 }", (struct run_options){}, &result, &e), 254);
     assert_contains(e.text, "x.lua:2");
     assert_int_equal(run_text(r, with_kills, (struct run_options){.target = target_of("nonesuch")}, &result, &e), 254);
     assert_contains(e.text, "nonesuch");
@@ -503,13 +503,13 @@ static void bad_scenarios_and_options_are_refused_with_254(void **state) {
     runner_free(without_database);
     const char *fails = "return { nodes = 3, time = 5, workload = register {},\n nemesis = function(c) sleep(1)\n"
                         " c:nonsense() end }";
-    assert_int_equal(run_text(r, fails, (struct run_options){0}, &result, &e), 254);
+    assert_int_equal(run_text(r, fails, (struct run_options){}, &result, &e), 254);
     assert_contains(e.text, "x.lua:3");
     const char *filters = "return { nodes = 3, time = 5, workload = register {},\n nemesis = every {\n"
                           " fault = network.loss { filter = 'tcp port 7400' } } }";
-    assert_int_equal(run_text(r, filters, (struct run_options){0}, &result, &e), 254);
+    assert_int_equal(run_text(r, filters, (struct run_options){}, &result, &e), 254);
     assert_contains(e.text, "x.lua needs link filters, which the simulator lacks: add :process=true");
-    assert_int_equal(run_text(r, with_kills, (struct run_options){0}, &result, &e), 0); /* the runner still works */
+    assert_int_equal(run_text(r, with_kills, (struct run_options){}, &result, &e), 0); /* the runner still works */
     run_result_free(&result);
     runner_free(r);
 }
@@ -611,5 +611,5 @@ int main(void) {
         cmocka_unit_test(checks_come_back_from_their_rows),
         cmocka_unit_test(the_model_is_the_smallest_that_knows_every_operation),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -247,7 +247,7 @@ static void an_open_change_may_or_may_not_have_taken_effect(void **state) {
 }
 
 static uint32_t healthy_nodes(void) {
-    struct subject subject = subject_of(&record, &(struct service_check){0}, NULL);
+    struct subject subject = subject_of(&record, &(struct service_check){}, nullptr);
     struct timeline t = timeline_of(&record, &subject, 0);
     uint32_t healthy = t.periods[0].healthy;
     free(t.periods);
@@ -262,7 +262,7 @@ static void healthy_majorities_are_found(void **state) {
     for (int round = 0; round < 2000; round++) {
         uint32_t nodes = record.nodes = 1 + (uint32_t)prng_below(&random, 7), expected = 0;
         record.endpoints = nodes + 1;
-        *scope = (struct fault_scope){0};
+        *scope = (struct fault_scope){};
         for (uint32_t from = 0; from < nodes; from++) {
             scope->nodes |= (uint32_t)(prng_below(&random, 8) == 0) << from;
             for (uint32_t to = 0; to < nodes; to++)
@@ -540,5 +540,5 @@ int main(void) {
         TEST(service_is_owed_whenever_no_fault_is_active),
         TEST(an_outage_that_never_ends_is_no_allowed_miss),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -105,8 +105,8 @@ static struct run_result judge(const struct loaded *l) {
 static void assert_same_checks(const struct run_result *a, const struct run_result *b) {
     assert_int_equal(a->checks_count, b->checks_count);
     for (size_t i = 0; i < a->checks_count; i++) {
-        json_t *x = fields_to_json(check_result_fields, &a->checks[i], NULL);
-        json_t *y = fields_to_json(check_result_fields, &b->checks[i], NULL);
+        json_t *x = fields_to_json(check_result_fields, &a->checks[i], nullptr);
+        json_t *y = fields_to_json(check_result_fields, &b->checks[i], nullptr);
         if (!json_equal(x, y)) fail_msg("%s\n%s", json_dumps(x, 0), json_dumps(y, 0));
         json_decref(x);
         json_decref(y);
@@ -116,10 +116,10 @@ static void assert_same_checks(const struct run_result *a, const struct run_resu
 static void stored_facts_and_rows_give_the_results_of_the_run(void **state) {
     for (size_t i = 0; i < CASES; i++) {
         struct loaded l = load(results[i].run_id);
-        struct run_result again = judge(&l), stored = {0};
+        struct run_result again = judge(&l), stored = {};
         struct check_row *rows;
         assert_same_checks(&results[i], &again);
-        assert_int_equal(rundb_checks(store, results[i].run_id, &rows, &stored.checks_count, NULL), 0);
+        assert_int_equal(rundb_checks(store, results[i].run_id, &rows, &stored.checks_count, nullptr), 0);
         stored.checks = run_checks_of_rows(rows, stored.checks_count);
         assert_same_checks(&results[i], &stored);
         check_rows_free(rows, stored.checks_count);
@@ -311,7 +311,7 @@ static void a_long_delay_excuses_only_a_recovery_that_it_reaches(void **state) {
     l.f.recovery.limit_ns = 2 * NS_PER_S;
     add_slight_fault(&l, 2, false, 0, NS_PER_S);
     l.f.scopes[0].lingers_ns = l.f.recovery.healed_ns - NS_PER_S;
-    assert_int_equal(verdict_of(&l, "recovers", NULL), VERDICT_INVALID);
+    assert_int_equal(verdict_of(&l, "recovers", nullptr), VERDICT_INVALID);
     l.f.scopes[0].lingers_ns += 100 * NS_PER_S;
     assert_int_equal(verdict_of(&l, "recovers", "settings"), VERDICT_UNKNOWN);
     unload(&l);
@@ -351,7 +351,7 @@ static void assert_refused(const struct loaded *l, const char *why) {
 
 static void a_damaged_file_is_refused(void **state) {
     struct loaded l = load(results[0].run_id);
-    struct buffer file = {0};
+    struct buffer file = {};
     assert_int_equal(file_read(l.path, SIZE_MAX, &file), 0);
     assert_true(file.size < 4000 + 16 * l.f.service.requests_count);
     string_append(l.path, sizeof l.path, ".copy");
@@ -367,7 +367,7 @@ static void a_damaged_file_is_refused(void **state) {
     assert_int_equal(file_write(l.path, bytes_str("{\"format\":999}")), 0);
     assert_refused(&l, "has format 999");
     l.f.service.requests[0].first_node = NODES_MAX;
-    assert_int_equal(facts_store(&l.f, l.path, NULL), 0);
+    assert_int_equal(facts_store(&l.f, l.path, nullptr), 0);
     assert_refused(&l, "\"requests\" has an impossible value");
     l.h->count--;
     assert_refused(&l, "another history");

@@ -10,7 +10,7 @@
 
 static struct fake_answer writes_are_refused(struct fake *f, const struct history *h, uint32_t op) {
     bool write = h->f[op] == OP_WRITE;
-    return (struct fake_answer){write ? OP_FAIL : OP_OK, 10 * NS_PER_MS, write ? "connect" : NULL};
+    return (struct fake_answer){write ? OP_FAIL : OP_OK, 10 * NS_PER_MS, write ? "connect" : nullptr};
 }
 
 static struct fake_answer nothing_matches(struct fake *f, const struct history *h, uint32_t op) {
@@ -35,7 +35,7 @@ static void a_comparison_that_did_not_match_was_answered(void **state) {
     g.f = OP_CAS;
     b.scenario.min_ops = 0;
     b.fake->answer = nothing_matches;
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     assert_int_equal(b.result.ops_fail, 40);
     assert_int_equal(b.result.verdict, VERDICT_VALID);
     bench_free(&b);
@@ -44,15 +44,15 @@ static void a_comparison_that_did_not_match_was_answered(void **state) {
 static struct fake_answer three_ways_to_fail(struct fake *f, const struct history *h, uint32_t op) {
     if (op % 10 == 0) return (struct fake_answer){OP_INFO, 10 * NS_PER_MS, "timeout"};
     if (op % 10 == 1) return (struct fake_answer){OP_FAIL, 10 * NS_PER_MS, "not\nthe leader"};
-    return (struct fake_answer){op % 10 < 6 ? OP_FAIL : OP_OK, 10 * NS_PER_MS, op % 10 < 6 ? "connect" : NULL};
+    return (struct fake_answer){op % 10 < 6 ? OP_FAIL : OP_OK, 10 * NS_PER_MS, op % 10 < 6 ? "connect" : nullptr};
 }
 
 static void a_result_says_why_operations_failed(void **state) {
     struct bench b = bench_new(1);
     struct steady g = closed_loop(50);
     b.fake->answer = three_ways_to_fail;
-    bench_run(&b, &g, NULL);
-    struct buffer text = {0};
+    bench_run(&b, &g, nullptr);
+    struct buffer text = {};
     failures_print(&b.result.failures, OP_FAIL, b.result.ops_fail, &text);
     buffer_printf(&text, "; ");
     failures_print(&b.result.failures, OP_INFO, b.result.ops_info, &text);
@@ -69,7 +69,7 @@ static void a_third_party_system_has_no_invariants(void **state) {
     struct bench b = bench_new(2);
     struct steady g = closed_loop(4);
     b.r->target = target_of("redis");
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     assert_int_equal(b.result.verdict, VERDICT_VALID);
     for (size_t i = 0; i < b.result.checks_count; i++) assert_string_not_equal(b.result.checks[i].name, "invariants");
     bench_free(&b);
@@ -92,7 +92,7 @@ static void expect_after_lateness(uint32_t windows, uint64_t healthy_at_ns, enum
     struct steady g = closed_loop(UINT32_MAX);
     b.fake->recovers_at_ns = healthy_at_ns;
     be_late(&b, NS_PER_S, windows);
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     assert_int_equal(check_named(&b, "recovers")->verdict, verdict);
     assert_int_equal(b.result.verdict, verdict);
     assert_contains(check_named(&b, "recovers")->detail, part);
@@ -112,7 +112,7 @@ static void a_cluster_gets_more_time_where_harrow_was_late(void **state) {
 }
 
 static struct fake_answer serves_only_once(struct fake *f, const struct history *h, uint32_t op) {
-    return op ? writes_are_refused(f, h, op) : (struct fake_answer){OP_OK, NS_PER_MS, NULL};
+    return op ? writes_are_refused(f, h, op) : (struct fake_answer){OP_OK, NS_PER_MS, nullptr};
 }
 
 static void a_dead_node_is_invalid_however_late_harrow_was(void **state) {
@@ -131,7 +131,7 @@ static void a_dead_node_is_invalid_however_late_harrow_was(void **state) {
     history_sample(b.r->history, (struct sample){.kind = SAMPLE_LOG, .node = 1, .text = text});
     history_sample(b.r->history, (struct sample){.kind = SAMPLE_NODE_DOWN, .node = 1, .text = NO_STRING});
     be_late(&b, NS_PER_S, 50);
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     assert_int_equal(check_named(&b, "available")->verdict, VERDICT_INVALID);
     assert_int_equal(b.result.verdict, VERDICT_INVALID);
     assert_contains(b.result.why, "recovers: n2 is down: died of signal 11");
@@ -148,7 +148,7 @@ static void a_node_that_has_just_ended_is_not_dead_yet(void **state) {
     history_sample(b.r->history,
                    (struct sample){.time_ns = ended_ns, .kind = SAMPLE_NODE_DOWN, .node = 1, .text = NO_STRING});
     be_late(&b, NS_PER_S, 50);
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     assert_int_equal(b.result.verdict, VERDICT_UNKNOWN);
     assert_contains(b.result.why, "recovers: n2 is down");
     bench_free(&b);
@@ -161,7 +161,7 @@ static void a_node_that_runs_and_does_not_serve_is_not_called_down(void **state)
     b.fake->nodes[1].opaque = true;
     history_sample(b.r->history, (struct sample){.kind = SAMPLE_NODE_DOWN, .node = 1, .text = NO_STRING});
     history_sample(b.r->history, (struct sample){.kind = SAMPLE_NODE_UP, .node = 1, .text = NO_STRING});
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     assert_int_equal(b.result.verdict, VERDICT_INVALID);
     assert_contains(b.result.why, "recovers: n2 is stuck: n1 leads, but this node is not ready to serve requests");
     bench_free(&b);
@@ -169,7 +169,7 @@ static void a_node_that_runs_and_does_not_serve_is_not_called_down(void **state)
 
 static struct fake_answer silent_for_a_while(struct fake *f, const struct history *h, uint32_t op) {
     uint64_t silent_until_ns = *(const uint64_t *)f->test;
-    if (op == 0 || f->now_ns >= silent_until_ns) return (struct fake_answer){OP_OK, 10 * NS_PER_MS, NULL};
+    if (op == 0 || f->now_ns >= silent_until_ns) return (struct fake_answer){OP_OK, 10 * NS_PER_MS, nullptr};
     return (struct fake_answer){OP_FAIL, 10 * NS_PER_MS, "connect"};
 }
 
@@ -184,7 +184,7 @@ static void expect_available(uint64_t silent_ns, uint32_t late_windows, enum ver
     b.fake->answer = silent_for_a_while;
     b.fake->test = &silent_ns;
     be_late(&b, NS_PER_S, late_windows);
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     assert_int_equal(check_named(&b, "available")->verdict, verdict);
     bench_free(&b);
 }
@@ -201,7 +201,7 @@ static void a_fault_of_the_machine_is_not_blamed_on_the_system(void **state) {
     struct steady g = closed_loop(UINT32_MAX);
     b.fake->nodes[1].up = false;
     b.fake->base.caveats.machine_fault = "the disk of this machine is full";
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     assert_int_equal(check_named(&b, "recovers")->verdict, VERDICT_UNKNOWN);
     assert_int_equal(b.result.verdict, VERDICT_UNKNOWN);
     assert_string_equal(b.result.why, "machine: the disk of this machine is full");
@@ -242,10 +242,10 @@ static void successful_reads_do_not_hide_transactions_that_never_wrote(void **st
     struct bench b = bench_new(2);
     struct steady g = closed_loop(4);
     bench_connect(&b);
-    add_transaction(b.r, "r", OP_OK, NULL, ERROR_OTHER);
+    add_transaction(b.r, "r", OP_OK, nullptr, ERROR_OTHER);
     add_transaction(b.r, "append", OP_FAIL, "READONLY", ERROR_OTHER);
     add_transaction(b.r, "cas", OP_FAIL, "mismatch", ERROR_MISMATCH);
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     assert_int_equal(b.result.verdict, VERDICT_UNKNOWN);
     assert_string_equal(b.result.why, "load: no transaction with the step append succeeded: READONLY");
     bench_free(&b);
@@ -264,7 +264,7 @@ static void a_third_party_system_that_never_answered_is_not_blamed(void **state)
     b.scenario.checks = &available;
     b.scenario.checks_count = 1;
     b.fake->answer = nothing_is_allowed;
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     assert_int_equal(b.result.verdict, VERDICT_UNKNOWN);
     assert_string_equal(b.result.why, "target: no operation succeeded, so the system or its target file may be set up "
                                       "wrongly: NOAUTH (200)");
@@ -287,14 +287,14 @@ static void a_fault_of_the_machine_that_did_no_harm_leaves_a_run_valid(void **st
     struct bench b = bench_new(2);
     struct steady g = closed_loop(4);
     b.fake->base.caveats.machine_fault = "the kernel killed n3: this machine is short of memory";
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     assert_int_equal(b.result.verdict, VERDICT_VALID);
     assert_contains(check_named(&b, "machine")->detail, "short of memory");
     bench_free(&b);
 }
 
 static struct fake_answer reads_return_what_nobody_wrote(struct fake *f, const struct history *h, uint32_t op) {
-    return (struct fake_answer){OP_OK, 10 * NS_PER_MS, NULL};
+    return (struct fake_answer){OP_OK, 10 * NS_PER_MS, nullptr};
 }
 
 static void a_fault_of_the_machine_excuses_no_wrong_value(void **state) {
@@ -326,16 +326,16 @@ static void expect_when_cut_short(bool interrupted, char *mistake, bool violates
     b.fake->answer = reads_return_what_nobody_wrote;
     b.fake->base.activity.mistake.text = mistake;
     b.r->interrupted_ns = interrupted ? NS_PER_S : 0;
-    bench_run(&b, &g, violates ? &reads : NULL);
+    bench_run(&b, &g, violates ? &reads : nullptr);
     assert_int_equal(b.result.verdict, verdict);
     assert_contains(b.result.why, why);
     bench_free(&b);
 }
 
 static void only_a_check_of_safety_makes_an_interrupted_run_invalid(void **state) {
-    expect_when_cut_short(false, NULL, false, VERDICT_INVALID, "latency: ");
-    expect_when_cut_short(true, NULL, false, VERDICT_UNKNOWN, "complete: interrupted at 1.0 s");
-    expect_when_cut_short(true, NULL, true, VERDICT_INVALID, "linearizable: ");
+    expect_when_cut_short(false, nullptr, false, VERDICT_INVALID, "latency: ");
+    expect_when_cut_short(true, nullptr, false, VERDICT_UNKNOWN, "complete: interrupted at 1.0 s");
+    expect_when_cut_short(true, nullptr, true, VERDICT_INVALID, "linearizable: ");
 }
 
 static void the_mistake_of_a_node_program_hides_no_wrong_value(void **state) {
@@ -359,7 +359,7 @@ static void expect_after_progress(uint64_t until_ns, enum verdict verdict, const
     struct steady g = closed_loop(UINT32_MAX);
     b.fake->ops.node_status = status_with_backlog;
     b.fake->test = &until_ns;
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     assert_int_equal(b.result.verdict, verdict);
     assert_contains(b.result.why, why);
     bench_free(&b);
@@ -390,7 +390,7 @@ static void expect_after_finding(enum finding_kind kind, double time, bool viola
     b.fake->answer = reads_return_what_nobody_wrote;
     b.fake->base.caveats.halted = kind == FINDING_STANDSTILL;
     add_finding(&b, kind, time);
-    bench_run(&b, &g, violates ? &reads : NULL);
+    bench_run(&b, &g, violates ? &reads : nullptr);
     assert_int_equal(b.result.verdict, verdict);
     assert_contains(b.result.why, why);
     assert_non_null(findings_first(b.result.findings, kind));
@@ -419,7 +419,7 @@ static void without_invariants_only_the_clients_view_counts(void **state) {
             b.options.invariants = invariants;
             b.fake->nodes[1].state_hash = 7;
             b.fake->nodes[1].applied_index -= (uint64_t)lags;
-            bench_run(&b, &g, NULL);
+            bench_run(&b, &g, nullptr);
             assert_int_equal(b.result.verdict, invariants ? VERDICT_INVALID : VERDICT_VALID);
             assert_true(b.result.virtual_seconds < 4);
             bench_free(&b);
@@ -432,7 +432,7 @@ static void without_invariants_a_node_must_still_run(void **state) {
     struct steady g = closed_loop(4);
     b.options.invariants = false;
     b.fake->nodes[1].up = false;
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     assert_int_equal(check_named(&b, "recovers")->verdict, VERDICT_INVALID);
     bench_free(&b);
 }
@@ -441,7 +441,7 @@ static void real_processes_claim_no_invariant_between_nodes(void **state) {
     struct bench b = bench_new(2);
     struct steady g = closed_loop(4);
     b.fake->base.real_time = true;
-    bench_run(&b, &g, NULL);
+    bench_run(&b, &g, nullptr);
     assert_contains(check_named(&b, "invariants")->detail, "no node crashed or failed an assertion");
     bench_free(&b);
 }
@@ -474,5 +474,5 @@ int main(void) {
         cmocka_unit_test(without_invariants_a_node_must_still_run),
         cmocka_unit_test(real_processes_claim_no_invariant_between_nodes),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -91,10 +91,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     }
     while (!d.in.failed && d.in.offset < size && d.h->count < OPS_MAX) decode_step(&d);
     struct check_result expected, r;
-    check_linearizable(d.h, model_find("cas-register"), NULL, &expected);
-    check_steps(d.h, &model, NULL, &r);
+    check_linearizable(d.h, model_find("cas-register"), nullptr, &expected);
+    check_steps(d.h, &model, nullptr, &r);
     assert(r.verdict == expected.verdict && r.verdict != VERDICT_UNKNOWN);
-    assert((r.verdict == VERDICT_INVALID) == (r.ops_count > 0) && (r.explanation != NULL) == (r.ops_count > 0));
+    assert((r.verdict == VERDICT_INVALID) == (r.ops_count > 0) && (r.explanation != nullptr) == (r.ops_count > 0));
     check_result_free(&expected);
     check_result_free(&r);
     history_free(d.h);

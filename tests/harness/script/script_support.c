@@ -17,7 +17,7 @@ struct script *load_text(const char *text, const struct script_options *o, struc
 
 void expect_loads(const char *text) {
     struct error e = {""};
-    struct script *s = load_text(text, NULL, &e);
+    struct script *s = load_text(text, nullptr, &e);
     if (!s) fail_msg("%s\nfor: %s", e.text, text);
     script_free(s);
 }
@@ -31,7 +31,7 @@ void expect_message(const char *message, const char *expected, const char *of) {
 
 void expect_error(const char *text, const char *expected) {
     struct error e = {""};
-    struct script *s = load_text(text, NULL, &e);
+    struct script *s = load_text(text, nullptr, &e);
     if (s) fail_msg("no error for: %s", text);
     expect_message(e.text, expected, text);
 }

@@ -171,7 +171,7 @@ static void the_mix_is_as_asked(void **state) {
                                 .rate_hz_milli = 1000000,
                                 .weights = {[OP_READ] = 6, [OP_WRITE] = 3, [OP_CAS] = 1}};
     struct run *r = run_workload(c, 7, 20 * NS_PER_S, NS_PER_MS);
-    uint32_t counts[OP_CUSTOM] = {0};
+    uint32_t counts[OP_CUSTOM] = {};
     for (uint32_t i = 0; i < r->count; i++) counts[r->ops[i].f]++;
     assert_in_range(counts[OP_READ] * 1000 / r->count, 580, 620);
     assert_in_range(counts[OP_WRITE] * 1000 / r->count, 280, 320);
@@ -192,7 +192,7 @@ static void values_are_unique_unless_limited(void **state) {
     for (uint32_t limited = 0; limited < 2; limited++) {
         c.values = limited ? 5 : 0;
         struct run *r = run_workload(c, 3, 20 * NS_PER_S, NS_PER_MS);
-        struct map64 seen = {0};
+        struct map64 seen = {};
         uint32_t doubles = 0;
         for (uint32_t i = 0; i < r->count; i++) {
             if (r->ops[i].f != OP_WRITE) continue;
@@ -268,7 +268,7 @@ static void a_lua_generator_works_through_the_c_interface(void **state) {
     struct run *r = run_new(script_scenario(s)->workload, 3);
     assert_int_equal(run_until(r, 100 * NS_PER_S, NS_PER_MS, OP_OK), GEN_DONE);
     assert_int_equal(r->count, 50);
-    uint32_t counts[OP_CUSTOM] = {0};
+    uint32_t counts[OP_CUSTOM] = {};
     for (uint32_t i = 0; i < r->count; i++) counts[r->ops[i].f]++;
     assert_true(counts[OP_READ] > 5 && counts[OP_WRITE] > 5 && counts[OP_CAS] > 5);
     assert_true(r->ops[49].intended_ns > 200 * NS_PER_MS && r->ops[49].intended_ns < NS_PER_S);
@@ -321,7 +321,7 @@ static void a_failing_lua_generator_names_its_line(void **state) {
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         char *text = xformat("return { clients = 3, workload = generator { %s } }", cases[i].generator);
         struct error e = {""};
-        struct script *s = load_text(text, NULL, &e);
+        struct script *s = load_text(text, nullptr, &e);
         if (!s) fail_msg("%s", e.text);
         struct run *r = run_new(script_scenario(s)->workload, 3);
         struct gen_op op;
@@ -547,5 +547,5 @@ int main(void) {
         cmocka_unit_test(keys_one_by_one_and_in_groups),
         cmocka_unit_test(generators_are_pure),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

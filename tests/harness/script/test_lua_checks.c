@@ -12,7 +12,7 @@ static void check_text(const char *body, enum verdict verdict, const char *detai
     char *text =
         xformat("return { workload = register {}, checks = { check('mine', function(history)\n%s\nend) } }", body);
     struct error e = {""};
-    struct script *s = load_text(text, NULL, &e);
+    struct script *s = load_text(text, nullptr, &e);
     if (!s) fail_msg("%s", e.text);
     struct history *h = history_new();
     uint32_t key = history_intern(h, "x");
@@ -74,7 +74,7 @@ static void a_check_that_does_not_count_needs_an_answered_operation(void **state
     struct error e;
     struct check_result r;
     struct script *s = load_text(
-        "return { workload = register {}, checks = { check('mine', function() return true end) } }", NULL, &e);
+        "return { workload = register {}, checks = { check('mine', function() return true end) } }", nullptr, &e);
     if (!s) fail_msg("%s", e.text);
     struct history *h = history_new();
     uint32_t op = history_invoke(h, 1, 1, 0, NODE_NONE, OP_READ, NO_STRING, VALUE_OF_NIL);
@@ -113,5 +113,5 @@ int main(void) {
         cmocka_unit_test(a_check_that_does_not_count_needs_an_answered_operation),
         cmocka_unit_test(an_error_in_a_check_gives_unknown_with_its_line),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -119,10 +119,10 @@ static int read_forty_fields(lua_State *L) {
 
 static void a_table_may_have_any_number_of_fields(void **state) {
     struct error e = {""};
-    struct script *s = script_load_with("x.lua", bytes_str("return { f39 = 1 }"), NULL, read_forty_fields, &e);
+    struct script *s = script_load_with("x.lua", bytes_str("return { f39 = 1 }"), nullptr, read_forty_fields, &e);
     if (!s) fail_msg("%s", e.text);
     script_free(s);
-    assert_null(script_load_with("x.lua", bytes_str("return { f3x = 1 }"), NULL, read_forty_fields, &e));
+    assert_null(script_load_with("x.lua", bytes_str("return { f3x = 1 }"), nullptr, read_forty_fields, &e));
     assert_string_equal(e.text, "x.lua:1: table: unknown field 'f3x'; did you mean 'f3'?");
 }
 
@@ -182,7 +182,7 @@ static void expect_nemesis_error(const char *nemesis, const char *message) {
     struct quiet_world *w = quiet_world_new(5);
     struct history *h = history_new();
     struct error e = {""};
-    struct script *s = load_text(text, NULL, &e);
+    struct script *s = load_text(text, nullptr, &e);
     if (!s) fail_msg("%s", e.text);
     int failed = quiet_world_start(w, s, h, &e) || quiet_world_run(w, s, 20 * NS_PER_S, &e);
     if (!failed || !strstr(e.text, message)) fail_msg("%s\nsaid: %s\nnot: %s", text, e.text, message);
@@ -229,7 +229,7 @@ static void a_byte_order_mark_or_shebang_may_precede_the_text(void **state) {
     script_free(s);
     static const uint8_t wide[] = {0xFF, 0xFE, 'r', 0, 'e', 0};
     for (size_t start = 0; start < 3; start += 2) { /* with and without a byte order mark */
-        assert_null(script_load("test.lua", bytes_of(wide + start, sizeof wide - start), NULL, &e));
+        assert_null(script_load("test.lua", bytes_of(wide + start, sizeof wide - start), nullptr, &e));
         assert_string_equal(e.text, "test.lua is in UTF-16; save it as UTF-8");
     }
 }
@@ -279,5 +279,5 @@ int main(void) {
         cmocka_unit_test(a_byte_order_mark_or_shebang_may_precede_the_text),
         cmocka_unit_test(wrong_sets_are_refused),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -27,12 +27,12 @@ static struct check_result check_within(struct script *s, const struct history *
     script_check_model(s, 0, h, o, &r);
     assert_string_equal(r.name, "linearizable");
     expect_well_formed(h, &r);
-    assert_int_equal(r.verdict == VERDICT_INVALID, r.explanation != NULL);
+    assert_int_equal(r.verdict == VERDICT_INVALID, r.explanation != nullptr);
     return r;
 }
 
 static enum verdict verdict_of(struct script *s, const struct history *h) {
-    struct check_result r = check_within(s, h, NULL);
+    struct check_result r = check_within(s, h, nullptr);
     enum verdict verdict = r.verdict;
     check_result_free(&r);
     return verdict;
@@ -80,7 +80,7 @@ static void expect_agreement(const char *text, struct history_shape shape, uint6
         struct history *h =
             prng_below(&p, 3) ? history_random(&p, &shape, 1 + prng_below(&p, 12)) : history_valid(&p, &shape);
         struct check_result r;
-        check_linearizable(h, model_find(shape.model), NULL, &r);
+        check_linearizable(h, model_find(shape.model), nullptr, &r);
         enum verdict verdict = verdict_of(s, h);
         if (verdict != r.verdict) {
             print_history(h);
@@ -173,7 +173,7 @@ static void names_the_first_operation_that_fits_in_no_order(void **state) {
     uint32_t invalid = 0;
     for (uint32_t i = 0; i < rounds(2000); i++) {
         struct history *h = history_random(&p, &shape, 1000000); /* no two events at one time */
-        struct check_result r = check_within(s, h, NULL);
+        struct check_result r = check_within(s, h, nullptr);
         if (r.verdict == VERDICT_INVALID) {
             invalid++;
             char *said = xformat(" by client %u", (unsigned)h->process[first_wrong(h)]);
@@ -241,7 +241,7 @@ static bool queue_linearizable(const struct history *h, uint16_t enqueue, uint32
 static struct history *random_queue(struct prng *p, uint16_t *enqueue) {
     struct history *h = history_new();
     uint16_t functions[2] = {history_function(h, "enqueue"), history_function(h, "dequeue")};
-    uint64_t free_at[3] = {0}, now = 0;
+    uint64_t free_at[3] = {}, now = 0;
     uint32_t count = 2 + (uint32_t)prng_below(p, QUEUE_OPS_MAX - 1), process[3] = {0, 1, 2}, next_process = 3;
     *enqueue = functions[0];
     for (uint32_t i = 0; i < count; i++) {
@@ -254,7 +254,7 @@ static struct history *random_queue(struct prng *p, uint16_t *enqueue) {
         struct value any = VALUE_OF_INT((int64_t)prng_below(p, 3));
         bool unknown = prng_below(p, 8) == 0;
         if (f == functions[1] && prng_below(p, 4) == 0) any = VALUE_OF_NIL;
-        add_op(h, process[c], begin, end, f, NULL, f == functions[0] ? any : VALUE_OF_NIL, unknown ? OP_INFO : OP_OK,
+        add_op(h, process[c], begin, end, f, nullptr, f == functions[0] ? any : VALUE_OF_NIL, unknown ? OP_INFO : OP_OK,
                f == functions[1] && !unknown ? any : VALUE_OF_NIL);
         if (unknown) process[c] = next_process++;
         free_at[c] = end;
@@ -328,7 +328,7 @@ static void too_many_possible_states_give_unknown(void **state) {
     struct history *h = history_new();
     for (uint64_t i = 0; i < 20; i++)
         add_op(h, 0, 20 * i, 20 * i + 10, OP_WRITE, "x", VALUE_OF_INT(1), OP_OK, VALUE_OF_NIL);
-    struct check_result r = check_within(s, h, NULL);
+    struct check_result r = check_within(s, h, nullptr);
     assert_int_equal(r.verdict, VERDICT_UNKNOWN);
     assert_non_null(strstr(r.detail, "more than 10000 states are possible at once"));
     check_result_free(&r);
@@ -349,7 +349,7 @@ static struct history *overtaking(void) {
 static void the_explanation_shows_states_and_what_is_refused(void **state) {
     struct script *s = model_of(queue_model);
     struct history *h = overtaking();
-    struct check_result r = check_within(s, h, NULL);
+    struct check_result r = check_within(s, h, nullptr);
     assert_int_equal(r.verdict, VERDICT_INVALID);
     assert_string_equal(r.detail, "key q: no order that model.lua allows includes dequeue -> 3 by client 1");
     assert_non_null(strstr(r.explanation, "{2, 3}"));
@@ -375,7 +375,7 @@ static void partition_and_describe_are_called(void **state) {
     add_op(h, 0, 30, 40, OP_READ, "a2", VALUE_OF_NIL, OP_OK, VALUE_OF_INT(1));
     assert_int_equal(verdict_of(s, h), VERDICT_VALID);
     add_op(h, 0, 50, 60, OP_READ, "b1", VALUE_OF_NIL, OP_OK, VALUE_OF_INT(1));
-    struct check_result r = check_within(s, h, NULL);
+    struct check_result r = check_within(s, h, nullptr);
     assert_int_equal(r.verdict, VERDICT_INVALID);
     assert_non_null(strstr(r.detail, "the object of operation 2: no order that model.lua allows includes READ"));
     check_result_free(&r);
@@ -395,11 +395,11 @@ static void a_model_can_distinguish_processes(void **state) {
     struct script *s = model_of(lock);
     struct history *h = history_new();
     uint16_t acquire = history_function(h, "acquire"), release = history_function(h, "release");
-    add_op(h, 0, 10, 20, acquire, NULL, VALUE_OF_NIL, OP_OK, VALUE_OF_NIL);
-    add_op(h, 0, 30, 40, release, NULL, VALUE_OF_NIL, OP_OK, VALUE_OF_NIL);
-    add_op(h, 1, 50, 60, acquire, NULL, VALUE_OF_NIL, OP_OK, VALUE_OF_NIL);
+    add_op(h, 0, 10, 20, acquire, nullptr, VALUE_OF_NIL, OP_OK, VALUE_OF_NIL);
+    add_op(h, 0, 30, 40, release, nullptr, VALUE_OF_NIL, OP_OK, VALUE_OF_NIL);
+    add_op(h, 1, 50, 60, acquire, nullptr, VALUE_OF_NIL, OP_OK, VALUE_OF_NIL);
     assert_int_equal(verdict_of(s, h), VERDICT_VALID);
-    add_op(h, 2, 70, 80, release, NULL, VALUE_OF_NIL, OP_OK, VALUE_OF_NIL);
+    add_op(h, 2, 70, 80, release, nullptr, VALUE_OF_NIL, OP_OK, VALUE_OF_NIL);
     assert_int_equal(verdict_of(s, h), VERDICT_INVALID);
     history_free(h);
     script_free(s);
@@ -420,7 +420,7 @@ static void a_step_may_change_the_state_that_it_is_given(void **state) {
     add_op(h, 2, 60, 70, OP_READ, "x", VALUE_OF_NIL, OP_OK, VALUE_OF_INT(2));
     assert_int_equal(verdict_of(s, h), VERDICT_VALID);
     add_op(h, 2, 80, 90, OP_READ, "x", VALUE_OF_NIL, OP_OK, VALUE_OF_INT(3));
-    struct check_result r = check_within(s, h, NULL);
+    struct check_result r = check_within(s, h, nullptr);
     assert_int_equal(r.verdict, VERDICT_INVALID);
     assert_non_null(strstr(r.explanation, "{[2] = 0.5, on = true, map = {"));
     check_result_free(&r);
@@ -468,32 +468,33 @@ static const struct check_options long_deadline = {.deadline_ms = 600000};
 
 static void an_error_in_a_model_gives_unknown_with_file_and_line(void **state) {
     skip_if_brief();
-    expect_unknown(STEP("return true, state + nil"), NULL, "model.lua:3: attempt to perform arithmetic on a nil value");
-    expect_unknown(STEP("error('no such thing')"), NULL,
+    expect_unknown(STEP("return true, state + nil"), nullptr,
+                   "model.lua:3: attempt to perform arithmetic on a nil value");
+    expect_unknown(STEP("error('no such thing')"), nullptr,
                    "model.lua:3: no such thing (asked about operation 0, write 1)");
     expect_unknown(STEP("while true do end"), &long_deadline, "model.lua:3: executed more than 50000000 instructions");
     expect_unknown(STEP("pcall(function() while true do end end) return true, 0"), &long_deadline, "an endless loop?");
     expect_unknown(STEP("local t = {} for i = 1, 1e9 do t[i] = i end"), &long_deadline, "bytes of memory");
-    expect_unknown(STEP("return true"), NULL, "model.lua: step returned true without the new state");
-    expect_unknown(STEP(""), NULL, "model.lua: step returned nothing");
-    expect_unknown(STEP("return true, print"), NULL,
+    expect_unknown(STEP("return true"), nullptr, "model.lua: step returned true without the new state");
+    expect_unknown(STEP(""), nullptr, "model.lua: step returned nothing");
+    expect_unknown(STEP("return true, print"), nullptr,
                    "the state of a model contains a function; only plain data is allowed");
-    expect_unknown(STEP("return true, { [{}] = 1 }"), NULL, "has a table as a key");
-    expect_unknown(STEP("return true, 0/0"), NULL, "contains NaN (0/0)");
-    expect_unknown(STEP("local t = {} t.t = t return true, t"), NULL, "does a table contain itself?");
-    expect_unknown(STEP("return true, setmetatable({}, {})"), NULL, "a table with a metatable");
+    expect_unknown(STEP("return true, { [{}] = 1 }"), nullptr, "has a table as a key");
+    expect_unknown(STEP("return true, 0/0"), nullptr, "contains NaN (0/0)");
+    expect_unknown(STEP("local t = {} t.t = t return true, t"), nullptr, "does a table contain itself?");
+    expect_unknown(STEP("return true, setmetatable({}, {})"), nullptr, "a table with a metatable");
     expect_unknown(STEP("return true, { ('x'):rep(200000), ('y'):rep(200000), ('z'):rep(200000), ('a'):rep(200000),"
                         " ('b'):rep(200000), ('c'):rep(200000) }"),
-                   NULL, "is larger than 1048576 bytes");
-    expect_unknown("return { init = function() error('not today') end, step = function() end }", NULL,
+                   nullptr, "is larger than 1048576 bytes");
+    expect_unknown("return { init = function() error('not today') end, step = function() end }", nullptr,
                    "model.lua:1: not today");
     expect_unknown("return { init = function() return 0 end, step = function() return true, 0 end,\n"
                    "partition = function(op) return op.argument.more end }",
-                   NULL, "model.lua:2: attempt to index a number value (field 'argument')");
-    expect_unknown(STEP("return true, op.value"), NULL,
+                   nullptr, "model.lua:2: attempt to index a number value (field 'argument')");
+    expect_unknown(STEP("return true, op.value"), nullptr,
                    "model.lua:3: an operation has no field 'value'; it has argument, f, key, result, status");
-    expect_unknown(STEP("return true, op.arguments"), NULL, "no field 'arguments'; did you mean 'argument'?");
-    expect_unknown(STEP("return true, op.process"), NULL, "no field 'process'");
+    expect_unknown(STEP("return true, op.arguments"), nullptr, "no field 'arguments'; did you mean 'argument'?");
+    expect_unknown(STEP("return true, op.process"), nullptr, "no field 'process'");
 }
 
 static void expect_not_loaded(const char *text, const char *expected) {
@@ -582,20 +583,20 @@ static void a_scenario_may_hold_a_model(void **state) {
              "local m = (function() %s end)()\n"
              "return { workload = register {}, checks = { linearizable(), linearizable(m) } }\n",
              queue_model);
-    struct script *s = script_load("test.lua", bytes_str(text), NULL, &e);
+    struct script *s = script_load("test.lua", bytes_str(text), nullptr, &e);
     if (!s) fail_msg("%s", e.text);
     const struct scenario *k = script_scenario(s);
     assert_int_equal(k->checks_count, 2);
     assert_int_equal(k->checks[1].kind, CHECK_MODEL);
     struct history *h = overtaking();
     struct check_result r;
-    script_check_model(s, k->checks[1].lua_index, h, NULL, &r);
+    script_check_model(s, k->checks[1].lua_index, h, nullptr, &r);
     assert_int_equal(r.verdict, VERDICT_INVALID);
     check_result_free(&r);
     history_free(h);
     script_free(s);
     assert_null(script_load("test.lua", bytes_str("return { workload = register {}, checks = { linearizable { } } }"),
-                            NULL, &e));
+                            nullptr, &e));
     assert_string_equal(e.text, "test.lua:1: linearizable: the model has no function init");
 }
 
@@ -622,5 +623,5 @@ int main(void) {
         cmocka_unit_test(a_scenario_may_hold_a_model),
     };
     checks_use_work_clock(true);
-    return cmocka_run_group_tests_name("models", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("models", tests, nullptr, nullptr);
 }

@@ -92,5 +92,5 @@ int main(void) {
         cmocka_unit_test(faults_of_all_links_include_the_vacant_places),
         cmocka_unit_test(selections_of_nodes_leave_the_vacant_places_out),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -165,7 +165,7 @@ static void scripts_cannot_access_the_machine(void **state) {
     }
     expect_loads("assert(string.dump == nil)");
     struct error e = {""};
-    assert_null(script_load("test.lua", bytes_of("\033Lua", 4), NULL, &e));
+    assert_null(script_load("test.lua", bytes_of("\033Lua", 4), nullptr, &e));
     assert_string_equal(e.text, "test.lua: attempt to load a binary chunk (mode is 't')");
 }
 
@@ -340,11 +340,11 @@ static void errors_name_file_and_line(void **state) {
     expect_error("\ncoroutine.yield(1)", "test.lua:2: coroutine.yield cannot be called while the file is being loaded");
     struct error e = {""};
     const char *long_name = "a/very/long/path/that/lua/would/shorten/in/its/messages/because/it/has/limits/test.lua";
-    assert_null(script_load(long_name, bytes_str("\nerror('x')"), NULL, &e));
+    assert_null(script_load(long_name, bytes_str("\nerror('x')"), nullptr, &e));
     char expected[200];
     snprintf(expected, sizeof expected, "%s:2: x", long_name);
     assert_string_equal(e.text, expected);
-    assert_null(script_load(long_name, bytes_str("x x"), NULL, &e));
+    assert_null(script_load(long_name, bytes_str("x x"), nullptr, &e));
     assert_memory_equal(e.text, long_name, strlen(long_name));
 }
 
@@ -354,7 +354,7 @@ static void a_restored_state_equals_a_fresh_one(void **state) {
     for (int i = 0; i < 3; i++) expect_loads(text);
     expect_loads("assert(string.mine == nil) assert(string.format('%d', 1) == '1')");
     struct error e = {""};
-    struct script *a = load_text("local x = 1", NULL, &e), *b = load_text("local y = 2", NULL, &e);
+    struct script *a = load_text("local x = 1", nullptr, &e), *b = load_text("local y = 2", nullptr, &e);
     assert_non_null(a);
     assert_non_null(b);
     script_free(a);
@@ -386,5 +386,5 @@ int main(void) {
         cmocka_unit_test(errors_name_file_and_line),
         cmocka_unit_test(a_restored_state_equals_a_fresh_one),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

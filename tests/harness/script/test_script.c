@@ -17,7 +17,7 @@ static void all_shipped_scenarios_load(void **state) {
         const struct embedded_file *file = &embedded_files[i];
         if (strncmp(file->name, "scenarios/", 10) != 0) continue;
         struct error e = {""};
-        struct script *s = script_load(file->name, bytes_of(file->text, file->size), NULL, &e);
+        struct script *s = script_load(file->name, bytes_of(file->text, file->size), nullptr, &e);
         if (!s) fail_msg("%s", e.text);
         const struct scenario *scenario = script_scenario(s);
         assert_true(*scenario->doc);
@@ -32,7 +32,7 @@ static void all_shipped_scenarios_load(void **state) {
 static void scenarios_are_found_by_name_and_path(void **state) {
     static const char *const names[] = {"calm", "calm.lua", "scenarios/calm", "scenarios/calm.lua"};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        char *name = NULL;
+        char *name = nullptr;
         struct bytes text;
         struct error e = {""};
         if (script_find(names[i], &name, &text, &e)) fail_msg("%s", e.text);
@@ -56,7 +56,7 @@ static struct script *load_or_fail(const char *text, const struct script_options
 }
 
 static void defaults_behave_like_a_local_network(void **state) {
-    struct script *s = load_or_fail("return { workload = register { } }", NULL);
+    struct script *s = load_or_fail("return { workload = register { } }", nullptr);
     const struct scenario *c = script_scenario(s);
     assert_string_equal(c->name, "test.lua");
     assert_string_equal(c->doc, "");
@@ -105,7 +105,7 @@ static void a_scenario_adapts_to_its_target(void **state) {
     static const char text[] = "return { nodes = supports 'order' and 3 or 4, workload = register {} }";
     const struct script_options known = {.supports = supports_one, .target = "order"},
                                 other = {.supports = supports_one, .target = "txn"};
-    const struct script_options *const options[] = {NULL, &known, &other};
+    const struct script_options *const options[] = {nullptr, &known, &other};
     for (size_t i = 0; i < 3; i++) {
         struct script *s = load_or_fail(text, options[i]);
         assert_int_equal(script_scenario(s)->world.nodes, i == 2 ? 4 : 3);
@@ -123,7 +123,7 @@ static void clients_are_distributed_over_regions(void **state) {
                              "  network = { regions = { names = { 'a', 'b', 'c' }, placement = { 'b', 'a', 'b' }, %s\n"
                              "    rtt = { { 0, 1, 2 }, { 1, 0, 3 }, { 2, 3, 0 } } } } }",
                              cases[i].clients);
-        struct script *s = load_or_fail(text, NULL);
+        struct script *s = load_or_fail(text, nullptr);
         const struct regions *r = &script_scenario(s)->world.regions;
         assert_memory_equal(r->clients, cases[i].counts, sizeof cases[i].counts);
         assert_int_equal(script_scenario(s)->leader_nodes, 5);
@@ -146,7 +146,7 @@ static void every_field_is_read(void **state) {
         "    latency { p99 = 0.25 }, check('mine', function() return true end),\n"
         "    check('wr', { consistency = 'causal' }), check('sessions') },\n"
         "  nemesis = { function() end, partition.halves() } }",
-        NULL);
+        nullptr);
     const struct scenario *c = script_scenario(s);
     const struct world_config *w = &c->world;
     assert_int_equal(c->time_ns, 12500 * NS_PER_MS);
@@ -191,7 +191,7 @@ static void seconds_become_nanoseconds_exactly(void **state) {
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         char text[100];
         snprintf(text, sizeof text, "return { workload = register {}, time = %s }", cases[i].seconds);
-        struct script *s = load_or_fail(text, NULL);
+        struct script *s = load_or_fail(text, nullptr);
         uint64_t ns = script_scenario(s)->time_ns;
         assert_in_range(ns, cases[i].ns, cases[i].ns + (i == 5)); /* a half that binary cannot hold */
         script_free(s);
@@ -702,7 +702,7 @@ static void every_fault_of_links_takes_a_filter(void **state) {
         stage_free(&t);
         char *scenario = xformat("return { workload = register {},\n nemesis = every { fault = %s } }", faults[i]);
         struct error e = {""};
-        struct script *s = load_text(scenario, NULL, &e);
+        struct script *s = load_text(scenario, nullptr, &e);
         assert_non_null(s);
         assert_int_equal(script_scenario(s)->certain_needs & ~FAULT_CORRUPTION, 1u << FAULT_LINK | FAULT_LINK_FILTERS);
         script_free(s);
@@ -794,5 +794,5 @@ int main(void) {
         cmocka_unit_test(every_repeats_and_swarm_stays_within_bounds),
         cmocka_unit_test(the_same_seed_gives_the_same_faults),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

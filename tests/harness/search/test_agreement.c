@@ -20,7 +20,7 @@ static const char *conclude(const double failovers_ms[COLUMNS], json_t **agreeme
     static struct measured measured[COLUMNS];
     struct compared_run runs[COLUMNS];
     static struct shared_result results[COLUMNS];
-    struct run_batch batch = {0};
+    struct run_batch batch = {};
     struct compare k = {.batch = &batch, .worlds = "sim,local", .sides_count = COLUMNS, .results = results};
     for (size_t i = 0; i < COLUMNS; i++) {
         for (size_t m = 0; m < MEASURES; m++) measured[i].values[m] = NAN;
@@ -53,13 +53,13 @@ static void a_cell_agrees_within_a_fifth_in_both_directions(void **state) {
 }
 
 static void a_figure_that_one_world_lacks_does_not_agree(void **state) {
-    assert_string_equal(conclude((double[]){100, NAN, NAN, NAN, 0, 0}, NULL),
+    assert_string_equal(conclude((double[]){100, NAN, NAN, NAN, 0, 0}, nullptr),
                         "The worlds agree within 20 % in 1 of 2 cells.\n"
                         "No two targets differ by more than 20 % in either world.\n");
 }
 
 static void only_targets_that_differ_can_be_reversed(void **state) {
-    assert_string_equal(conclude((double[]){100, 110, 110, 100, 300, 105}, NULL),
+    assert_string_equal(conclude((double[]){100, 110, 110, 100, 300, 105}, nullptr),
                         "The worlds agree within 20 % in 2 of 3 cells.\n"
                         "Where two targets differ by more than 20 %, the worlds rank them alike in 1 of 2 cases. "
                         "They disagree about a and c (failover, median).\n");
@@ -71,5 +71,5 @@ int main(void) {
         cmocka_unit_test(a_figure_that_one_world_lacks_does_not_agree),
         cmocka_unit_test(only_targets_that_differ_can_be_reversed),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -15,9 +15,9 @@
 
 /* Returns the result of a batch in which the seeds 7 and 5 had these notes. */
 static json_t *result_of(const struct notes *n) {
-    struct pool_report report = {0};
-    json_t *all = NULL, *result = json_object();
-    worker_describe(&(struct run_result){.notes = *n, .why = (char[]){""}, .checks = &(struct check_result){0}},
+    struct pool_report report = {};
+    json_t *all = nullptr, *result = json_object();
+    worker_describe(&(struct run_result){.notes = *n, .why = (char[]){""}, .checks = &(struct check_result){}},
                     &report);
     note_counts_add_run(&all, &report, 7);
     note_counts_add_run(&all, &report, 5);
@@ -36,13 +36,13 @@ static void assert_in_file(const char *path, const char *line) {
 static void assert_in_all_outputs(const json_t *result, const char *line, const char *path) {
     const json_t *notes = json_object_get(result, "notes");
     struct error e;
-    assert_int_equal(report_junit(path, NULL, notes, &e), 0);
+    assert_int_equal(report_junit(path, nullptr, notes, &e), 0);
     assert_in_file(path, line);
-    assert_int_equal(report_summary(path, NULL, notes, NULL, &e), 0);
+    assert_int_equal(report_summary(path, nullptr, notes, nullptr, &e), 0);
     assert_in_file(path, line);
     FILE *out = fopen(path, "w");
     assert_non_null(out);
-    report_annotations(out, NULL, notes);
+    report_annotations(out, nullptr, notes);
     fclose(out);
     assert_in_file(path, line);
 }
@@ -51,7 +51,7 @@ static void each_row_reaches_each_output(void **state) {
     char *path = xformat("%s/harrow-notes-%d", temporary_folder(), getpid());
     for (enum note_kind kind = 0; kind < NOTE_KINDS; kind++) {
         const struct note_row *row = &note_rows[kind];
-        struct notes n = {0};
+        struct notes n = {};
         notes_printf(&n, kind, "the text");
         json_t *result = result_of(&n), *notes = json_object_get(result, "notes");
         bool is_hidden = row->weight == NOTE_ADVICE && row->traits & NOTE_OF_ONE_RUN;
@@ -68,7 +68,7 @@ static void each_row_reaches_each_output(void **state) {
 }
 
 static void no_limit_is_lost_among_many_long_notes(void **state) {
-    struct notes n = {0};
+    struct notes n = {};
     for (enum note_kind kind = 0; kind < NOTE_KINDS; kind++)
         for (uint32_t i = 0; i < 2 * NOTE_TEXTS_MAX; i++) notes_printf(&n, kind, "%300u", i);
     notes_drop(&n, NOTE_OF_SCENARIO);
@@ -97,5 +97,5 @@ int main(void) {
         cmocka_unit_test(no_limit_is_lost_among_many_long_notes),
         cmocka_unit_test(ids_are_unique_and_only_advice_can_be_hidden),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -70,8 +70,8 @@ example() { # NAME OF THE ROW
 # operations, steps and isolation levels are tested in tests/harness/run/target_fit.sh.
 rows() {
     sed -n '/^const struct capability capabilities\[\] = {$/,/^};$/p' "$tree/harness/worlds/capabilities.c" |
-        sed -E '/CAPABILITY_(ROUTES|OPERATIONS|STEPS|SNAPSHOTS|SERIALIZABLE)/d' |
-        sed -nE '/^    \{0\},$/d; /^    \{/!d; s/^[^"]*"([^"]*)", (NULL|"([^"]*)").*/\1\t\3/; p'
+        sed -E '/CAPABILITY[_(](ROUTES|OPERATIONS|STEPS|SNAPSHOTS|SERIALIZABLE)/d' |
+        sed -nE '/^    \{\},$/d; /^    \{/!d; s/^[^"]*"([^"]*)", (nullptr|"([^"]*)").*/\1\t\3/; p'
 }
 
 file_of() { echo "rows/${1//[^A-Za-z]/-}.lua"; }

@@ -35,11 +35,11 @@ static void recode(struct bytes b) {
 }
 
 static void restore_is_canonical(struct kv *kv, struct bytes snapshot) {
-    struct error e = {{0}};
+    struct error e = {};
     bool restored = kv_restore(kv, snapshot, &e) == 0;
     assert(restored == kv_can_restore(kv, snapshot));
     if (restored) {
-        struct buffer again = {0};
+        struct buffer again = {};
         kv_snapshot(kv, &again);
         assert(bytes_equal(bytes_of(again.data, again.size), snapshot));
         buffer_free(&again);
@@ -100,13 +100,13 @@ static void restore_damaged(struct kv *kv, struct bytes snapshot, uint64_t damag
 
 /* A damaged part of an incremental snapshot is refused, or leaves a store that works. */
 static void load_damaged_part(struct kv *kv, uint64_t damage) {
-    struct buffer saved = {0};
+    struct buffer saved = {};
     kv_set_whole_bytes_max(kv, 1);
     kv_save(kv, &saved); /* the first save is whole */
     saved.size = 0;
     kv_save(kv, &saved);
     saved.data[(damage >> 8) % saved.size] ^= (uint8_t)damage;
-    if (kv_load(kv, bytes_of(saved.data, saved.size), true, NULL) == 0) kv_save(kv, &saved);
+    if (kv_load(kv, bytes_of(saved.data, saved.size), true, nullptr) == 0) kv_save(kv, &saved);
     buffer_free(&saved);
 }
 
@@ -119,10 +119,10 @@ static void run_commands(struct kv *kv, struct reader *r, uint8_t *out) {
         if (form % 8 == 0) b = read_bytes(r);
         apply(kv, b, out);
     }
-    struct buffer snapshot = {0};
+    struct buffer snapshot = {};
     kv_snapshot(kv, &snapshot);
-    struct kv *other = kv_new(NULL);
-    int status = kv_restore(other, bytes_of(snapshot.data, snapshot.size), NULL);
+    struct kv *other = kv_new(nullptr);
+    int status = kv_restore(other, bytes_of(snapshot.data, snapshot.size), nullptr);
     assert(status == 0 && kv_hash(other) == kv_hash(kv) && kv_revision(other) == kv_revision(kv));
     uint64_t damage = hash_bytes(bytes_of(r->data, r->size), 0);
     load_damaged_part(other, damage);
@@ -134,7 +134,7 @@ static void run_commands(struct kv *kv, struct reader *r, uint8_t *out) {
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     static uint8_t *out;
     static struct kv *kv;
-    if (!kv) kv = kv_new(NULL);
+    if (!kv) kv = kv_new(nullptr);
     if (!out) out = xmalloc(KV_RESULT_BYTES_MAX);
     recode(bytes_of(data, size));
     kv_clear(kv);

@@ -305,7 +305,7 @@ static void end_lease(struct model *m, int l) {
         any = true;
     }
     if (any) next_revision(m);
-    m->leases[l] = (struct model_lease){0};
+    m->leases[l] = (struct model_lease){};
 }
 
 static enum kv_status model_alone(struct model *m, const struct kv_op *op, struct model_value *answer) {
@@ -334,7 +334,7 @@ static enum kv_status model_alone(struct model *m, const struct kv_op *op, struc
 }
 
 static struct model_result model_run(struct model *m, const struct kv_command *c) {
-    struct model_result r = {0};
+    struct model_result r = {};
     uint8_t other = 0;
     while (other < c->ops_count && c->ops[other].f != KV_ELSE) other++;
     if (c->ops_count == 1 && kv_stands_alone(c->ops[0].f)) {
@@ -353,7 +353,7 @@ static struct model_result model_run(struct model *m, const struct kv_command *c
 
 static void expire_sessions(struct model *m, uint64_t count_max, uint64_t bytes_max) {
     for (;;) {
-        struct model_session *oldest = NULL;
+        struct model_session *oldest = nullptr;
         uint64_t count = 0, bytes = 0;
         for (struct model_session *s = m->sessions; s <= m->sessions + m->sessions_opened; s++) {
             if (!s->is_open) continue;

@@ -77,7 +77,7 @@ static bool value_is(struct kv_value a, struct kv_value b) {
 }
 
 static uint64_t open_session(struct kv *kv) {
-    struct kv_result r = apply(kv, &(struct kv_command){0});
+    struct kv_result r = apply(kv, &(struct kv_command){});
     assert_int_equal(r.status, KV_OK);
     assert_true(r.session > 0);
     return r.session;
@@ -90,12 +90,12 @@ static struct kv_result in_session(struct kv *kv, uint64_t session, uint64_t seq
 /* A restored copy is the same in every respect; kv_restore computes the hash anew, so this checks the incremental
  * one. */
 static void check_snapshot(const struct kv *kv) {
-    struct buffer first = {0}, second = {0};
+    struct buffer first = {}, second = {};
     struct error e;
     kv_snapshot(kv, &first);
-    struct kv *copy = kv_new(NULL);
-    assert_true(kv_snapshot_hash(copy, bytes_of(first.data, first.size - 1), NULL) == 0);
-    assert_true(kv_snapshot_hash(copy, bytes_of(first.data, first.size), NULL) == kv_hash(kv));
+    struct kv *copy = kv_new(nullptr);
+    assert_true(kv_snapshot_hash(copy, bytes_of(first.data, first.size - 1), nullptr) == 0);
+    assert_true(kv_snapshot_hash(copy, bytes_of(first.data, first.size), nullptr) == kv_hash(kv));
     assert_int_equal(kv_restore(copy, bytes_of(first.data, first.size), &e), 0);
     assert_true(kv_hash(copy) == kv_hash(kv));
     assert_true(kv_revision(copy) == kv_revision(kv));
@@ -107,7 +107,7 @@ static void check_snapshot(const struct kv *kv) {
 }
 
 static void each_operation_does_what_it_says(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     assert_true(value_is(run1(kv, op_get("k")).values[0], absent));
     assert_int_equal(kv_revision(kv), 0);
     struct kv_result r = run1(kv, op_put("k", text("one")));
@@ -138,7 +138,7 @@ static void each_operation_does_what_it_says(void **state) {
 }
 
 static void a_wrong_type_fails_and_put_replaces_any_type(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     run1(kv, op_put("b", text("x")));
     run1(kv, op_add("c", 1));
     run1(kv, op_append("l", 1));
@@ -154,7 +154,7 @@ static void a_wrong_type_fails_and_put_replaces_any_type(void **state) {
 }
 
 static void limits_are_reported_and_change_nothing(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     char *large = xcalloc(1, KV_VALUE_BYTES_MAX + 9);
     struct kv_value most = {.kind = KV_BYTES, .bytes = bytes_of(large, KV_VALUE_BYTES_MAX)};
     struct kv_value more = {.kind = KV_BYTES, .bytes = bytes_of(large, KV_VALUE_BYTES_MAX + 1)};
@@ -180,7 +180,7 @@ static void limits_are_reported_and_change_nothing(void **state) {
 }
 
 static void the_largest_result_fits_its_limit(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     char *large = xcalloc(1, KV_VALUE_BYTES_MAX);
     run1(kv, op_put("k", (struct kv_value){.kind = KV_BYTES, .bytes = bytes_of(large, KV_VALUE_BYTES_MAX)}));
     struct kv_op ops[KV_OPS_MAX];
@@ -194,7 +194,7 @@ static void the_largest_result_fits_its_limit(void **state) {
 }
 
 static void bad_bytes_are_a_result_not_a_crash(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     struct prng p;
     prng_seed(&p, 1, 1);
     struct kv_command c = {.ops_count = 3,
@@ -217,7 +217,7 @@ static void bad_bytes_are_a_result_not_a_crash(void **state) {
 }
 
 static void a_read_refuses_to_write(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     struct kv_command c = {.ops_count = 2, .ops = {op_get("k"), op_put("k", counter(1))}};
     assert_false(kv_command_reads_only(&c));
     assert_int_equal(decode(kv_read(kv, encode(&c), out, sizeof out)).status, KV_BAD_COMMAND);
@@ -230,11 +230,11 @@ static void a_read_refuses_to_write(void **state) {
 }
 
 static void a_command_applies_whole_or_not_at_all(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     run1(kv, op_put("a", text("old")));
     run1(kv, op_append("l", 1));
     run1(kv, op_add("c", 10));
-    struct buffer before = {0}, after = {0};
+    struct buffer before = {}, after = {};
     uint64_t hash = kv_hash(kv);
     kv_snapshot(kv, &before);
     struct kv_op ops[] = {op_put("a", text("new")), op_append("l", 2),       op_append("l", 3),
@@ -265,7 +265,7 @@ static void a_command_applies_whole_or_not_at_all(void **state) {
 }
 
 static void reads_in_a_command_see_the_moment_they_ran(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     run1(kv, op_put("k", text("before")));
     struct kv_op ops[] = {op_get("k"), op_put("k", text("after!")), op_get("k"), op_delete("k"), op_get("k")};
     struct kv_result r = run(kv, 5, ops);
@@ -276,7 +276,7 @@ static void reads_in_a_command_see_the_moment_they_ran(void **state) {
 }
 
 static void a_retry_applies_once_and_gets_the_first_answer(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     uint64_t session = open_session(kv);
     assert_true(value_is(in_session(kv, session, 1, op_add("c", 5)).values[0], counter(5)));
     uint64_t revision = kv_revision(kv);
@@ -299,10 +299,10 @@ static void a_retry_applies_once_and_gets_the_first_answer(void **state) {
  * order. */
 static void duplicates_and_late_copies_never_apply_again(void **state) {
     enum { SESSIONS = 20 };
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     struct prng p;
-    uint64_t ids[SESSIONS], last[SESSIONS] = {0}, retries = 0, stale = 0;
-    int64_t answers[SESSIONS] = {0}, sum = 0;
+    uint64_t ids[SESSIONS], last[SESSIONS] = {}, retries = 0, stale = 0;
+    int64_t answers[SESSIONS] = {}, sum = 0;
     prng_seed(&p, 5, 5);
     for (size_t i = 0; i < SESSIONS; i++) ids[i] = open_session(kv);
     for (int i = 0; i < 20000; i++) {
@@ -328,7 +328,7 @@ static void duplicates_and_late_copies_never_apply_again(void **state) {
 }
 
 static void an_answer_that_does_not_fit_is_lost_but_applied(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     uint64_t session = open_session(kv);
     struct kv_command c = {session, 1, 1, {op_add("c", 5)}};
     assert_int_equal(kv_apply(kv, encode(&c), out, 3), 0);
@@ -338,8 +338,8 @@ static void an_answer_that_does_not_fit_is_lost_but_applied(void **state) {
 
 static void announcing_4096_clients_keeps_a_session_for_each(void **state) {
     for (int partial_order = 0; partial_order < 2; partial_order++) {
-        struct kv *kv = kv_new(NULL);
-        struct buffer snapshot = {0};
+        struct kv *kv = kv_new(nullptr);
+        struct buffer snapshot = {};
         struct error e;
         kv_set_partial_order(kv, partial_order);
         for (uint64_t id = 1; id <= 4096; id++)
@@ -353,10 +353,10 @@ static void announcing_4096_clients_keeps_a_session_for_each(void **state) {
 }
 
 static void in_partial_order_the_first_opened_session_expires_first(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     kv_set_partial_order(kv, true);
     for (size_t i = 0; i < KV_SESSIONS_MAX; i++) open_session(kv);
-    assert_int_equal(apply(kv, &(struct kv_command){0}).status, KV_TOO_LARGE); /* as in earlier releases */
+    assert_int_equal(apply(kv, &(struct kv_command){}).status, KV_TOO_LARGE); /* as in earlier releases */
     for (size_t i = KV_SESSIONS_MAX; i < KV_SESSIONS_RAISED_MAX; i++) apply(kv, &(struct kv_command){.sequence = 1});
     assert_int_equal(in_session(kv, 1, 1, op_add("c", 1)).status, KV_OK);
     assert_int_equal(apply(kv, &(struct kv_command){.sequence = 1}).status, KV_OK);
@@ -366,7 +366,7 @@ static void in_partial_order_the_first_opened_session_expires_first(void **state
 }
 
 static void a_session_serves_only_the_tag_of_its_first_command(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     uint64_t session = open_session(kv), own = kv_sequence_base(5);
     assert_int_equal(in_session(kv, session, own + 1, op_add("c", 1)).status, KV_OK);
     uint64_t others[] = {1, kv_sequence_base(4) + 1, kv_sequence_base(6) + 1};
@@ -377,7 +377,7 @@ static void a_session_serves_only_the_tag_of_its_first_command(void **state) {
 }
 
 static void the_least_recently_used_session_expires_first(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     uint64_t first = open_session(kv), second = open_session(kv);
     for (size_t i = 2; i < KV_SESSIONS_MAX; i++) open_session(kv);
     assert_int_equal(in_session(kv, first, 1, op_add("c", 1)).status, KV_OK); /* now `second` is the oldest */
@@ -395,7 +395,7 @@ static void the_least_recently_used_session_expires_first(void **state) {
 }
 
 static void large_stored_results_expire_old_sessions_instead_of_growing(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     char *large = xcalloc(1, KV_VALUE_BYTES_MAX);
     run1(kv, op_put("k", (struct kv_value){.kind = KV_BYTES, .bytes = bytes_of(large, KV_VALUE_BYTES_MAX)}));
     struct kv_command c = {.sequence = 1, .ops_count = KV_OPS_MAX};
@@ -405,7 +405,7 @@ static void large_stored_results_expire_old_sessions_instead_of_growing(void **s
         c.session = last = open_session(kv);
         assert_int_equal(apply(kv, &c).status, KV_OK);
     }
-    struct buffer snapshot = {0};
+    struct buffer snapshot = {};
     kv_snapshot(kv, &snapshot);
     assert_in_range(snapshot.size, 10 << 20, 20 << 20);
     assert_int_equal(in_session(kv, first, 1, op_get("k")).status, KV_NO_SESSION);
@@ -418,12 +418,12 @@ static void large_stored_results_expire_old_sessions_instead_of_growing(void **s
 }
 
 static void the_mutant_that_forgets_sessions_forgets_only_them(void **state) {
-    struct kv *kv = kv_new(&(struct kv_rules){.forget_sessions_in_snapshot = true}), *copy = kv_new(NULL);
+    struct kv *kv = kv_new(&(struct kv_rules){.forget_sessions_in_snapshot = true}), *copy = kv_new(nullptr);
     uint64_t session = open_session(kv);
     in_session(kv, session, 1, op_add("c", 1));
-    struct buffer snapshot = {0};
+    struct buffer snapshot = {};
     kv_snapshot(kv, &snapshot);
-    assert_int_equal(kv_restore(copy, bytes_of(snapshot.data, snapshot.size), NULL), 0);
+    assert_int_equal(kv_restore(copy, bytes_of(snapshot.data, snapshot.size), nullptr), 0);
     assert_int_equal(in_session(copy, session, 1, op_add("c", 1)).status, KV_NO_SESSION);
     assert_true(value_is(get(copy, "c").values[0], counter(1)));
     assert_true(open_session(copy) > session);
@@ -562,14 +562,14 @@ static void random_command(struct prng *p, const struct model *m, struct kv_comm
 
 static void random_commands_agree_with_a_naive_model(void **state) {
     static struct model m;
-    unsigned statuses[KV_BAD_COMMAND + 1] = {0};
+    unsigned statuses[KV_BAD_COMMAND + 1] = {};
     for (uint64_t seed = first_seed(); seed < first_seed() + 30; seed++) {
         struct prng p;
         prng_seed(&p, seed, 1);
         memset(&m, 0, sizeof m);
-        struct kv *kv = kv_new(NULL);
+        struct kv *kv = kv_new(nullptr);
         for (int i = 0; i < 2000; i++) {
-            struct kv_command c = {0};
+            struct kv_command c = {};
             random_command(&p, &m, &c);
             struct kv_result r = apply(kv, &c);
             statuses[r.status]++;
@@ -582,7 +582,7 @@ static void random_commands_agree_with_a_naive_model(void **state) {
 }
 
 static void a_thousand_keys_come_and_go(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     static int64_t present[5000];
     struct prng p;
     prng_seed(&p, 3, 3);
@@ -602,7 +602,7 @@ static void a_thousand_keys_come_and_go(void **state) {
 }
 
 static void equal_histories_have_equal_hashes_and_different_states_do_not(void **state) {
-    struct kv *a = kv_new(NULL), *b = kv_new(NULL);
+    struct kv *a = kv_new(nullptr), *b = kv_new(nullptr);
     uint64_t hashes[64];
     size_t count = 0;
     struct kv_op ops[] = {op_put("k", text("1")), op_put("k", text("1")), op_put("k", counter(1)), op_delete("k"),
@@ -626,7 +626,7 @@ static void equal_histories_have_equal_hashes_and_different_states_do_not(void *
 }
 
 static void a_cleared_store_is_a_new_one(void **state) {
-    struct kv *used = kv_new(NULL), *fresh = kv_new(NULL);
+    struct kv *used = kv_new(nullptr), *fresh = kv_new(nullptr);
     uint64_t session = open_session(used);
     for (int i = 0; i < 300; i++) {
         char key[16];
@@ -646,12 +646,12 @@ static void a_cleared_store_is_a_new_one(void **state) {
 }
 
 static void a_damaged_snapshot_is_refused_or_canonical(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     uint64_t sessions[] = {open_session(kv), open_session(kv)};
     in_session(kv, sessions[1], 1, op_put("bytes", text("value")));
     in_session(kv, sessions[0], 4, op_append("list", 3));
     run1(kv, op_add("counter", 8));
-    struct buffer snapshot = {0}, again = {0};
+    struct buffer snapshot = {}, again = {};
     kv_snapshot(kv, &snapshot);
     unsigned refused = 0;
     struct error e;
@@ -713,7 +713,7 @@ static void what_does_not_interfere_may_change_places(void **state) {
         prng_seed(&p, seed, 0);
         uint32_t order[ORDER_COMMANDS];
         for (uint32_t k = 0; k < ORDER_COMMANDS; k++) {
-            commands[k] = k < 2 ? (struct kv_command){0} : small_command(&p);
+            commands[k] = k < 2 ? (struct kv_command){} : small_command(&p);
             order[k] = k;
         }
         for (uint32_t swap = 0; swap < 2000; swap++) {
@@ -723,7 +723,7 @@ static void what_does_not_interfere_may_change_places(void **state) {
             order[at + 1] = first;
             moved++;
         }
-        struct kv *straight = kv_new(NULL), *changed = kv_new(NULL);
+        struct kv *straight = kv_new(nullptr), *changed = kv_new(nullptr);
         kv_set_partial_order(straight, true);
         kv_set_partial_order(changed, true);
         for (uint32_t k = 0; k < ORDER_COMMANDS; k++)
@@ -765,5 +765,5 @@ int main(void) {
         cmocka_unit_test(a_damaged_snapshot_is_refused_or_canonical),
         cmocka_unit_test(what_does_not_interfere_may_change_places),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

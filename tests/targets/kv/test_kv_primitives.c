@@ -25,7 +25,7 @@ static struct kv_op op(uint8_t f, const char *key, struct kv_value value) {
     return (struct kv_op){.f = f, .key = bytes_str(key), .value = value};
 }
 static struct kv_op bare(uint8_t f, const char *key) {
-    return op(f, key, (struct kv_value){0});
+    return op(f, key, (struct kv_value){});
 }
 static struct kv_op compare(const char *key, enum kv_compared what, enum kv_comparison how, struct kv_value with) {
     struct kv_op o = op(KV_COMPARE, key, number(KV_COMPARED(what, how)));
@@ -76,13 +76,13 @@ static const char *rows(struct kv_value v) {
 }
 
 static void assert_restores_with(const struct kv *kv, bool partial_order) {
-    struct buffer first = {0}, second = {0};
+    struct buffer first = {}, second = {};
     struct error e;
-    struct kv *copy = kv_new(NULL);
+    struct kv *copy = kv_new(nullptr);
     kv_set_partial_order(copy, partial_order);
     kv_snapshot(kv, &first);
     for (int use = 0; use < 2; use++) /* the first must leave nothing behind */
-        assert_true(kv_snapshot_hash(copy, bytes_of(first.data, first.size), NULL) == kv_hash(kv));
+        assert_true(kv_snapshot_hash(copy, bytes_of(first.data, first.size), nullptr) == kv_hash(kv));
     if (kv_restore(copy, bytes_of(first.data, first.size), &e)) fail_msg("%s", e.text);
     kv_snapshot(copy, &second);
     assert_true(bytes_equal(bytes_of(first.data, first.size), bytes_of(second.data, second.size)));
@@ -96,7 +96,7 @@ static void assert_restores(const struct kv *kv) {
 }
 
 static void a_command_runs_one_of_its_branches(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     struct kv_op there = compare("k", KV_OF_VERSION, KV_GREATER, number(0));
     struct kv_result r = RUN(kv, op(OP_WRITE, "x", text("lost")), there, op(OP_WRITE, "k", text("then")),
                              bare(KV_ELSE, ""), op(OP_WRITE, "k", text("else")), bare(KV_REVISION, ""));
@@ -112,7 +112,7 @@ static void a_command_runs_one_of_its_branches(void **state) {
 }
 
 static void comparisons_look_at_what_they_name(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     RUN(kv, op(KV_GRANT, "l", number(1000)));
     RUN(kv, op(OP_WRITE, "a", text("1")));
     RUN(kv, op(OP_WRITE, "k", text("1")));
@@ -136,14 +136,14 @@ static void comparisons_look_at_what_they_name(void **state) {
     assert_int_equal(RUN(kv, compare("k", KV_OF_VERSION, KV_LESS, number(3))).status, KV_OK);
     assert_int_equal(RUN(kv, compare("k", KV_OF_VERSION, KV_LESS, number(2))).status, KV_CAS_MISMATCH);
     assert_int_equal(RUN(kv, compare("k", KV_OF_VALUE, KV_LESS, text("3"))).status, KV_CAS_MISMATCH);
-    assert_int_equal(RUN(kv, compare("none", KV_OF_VALUE, KV_EQUAL, (struct kv_value){0})).status, KV_OK);
+    assert_int_equal(RUN(kv, compare("none", KV_OF_VALUE, KV_EQUAL, (struct kv_value){})).status, KV_OK);
     assert_int_equal(RUN(kv, compare("none", KV_OF_VERSION, KV_EQUAL, number(0))).status, KV_OK);
     assert_int_equal(RUN(kv, op(KV_COMPARE, "k", number(99))).status, KV_BAD_COMMAND);
     kv_free(kv);
 }
 
 static void a_range_has_the_keys_in_order(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     const char *keys[] = {"q/2", "q/10", "p", "q/1", "r"};
     for (size_t i = 0; i < 5; i++) RUN(kv, op(OP_WRITE, keys[i], text("v")));
     RUN(kv, bare(KV_REVISION, ""));
@@ -163,7 +163,7 @@ static const char *since(struct kv *kv, const char *prefix, int64_t revision) {
 }
 
 static void changes_come_without_gaps(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     RUN(kv, op(OP_WRITE, "old", text("1")));
     assert_string_equal(rows(RUN(kv, op(KV_CHANGES, "", number(2))).values[0]), "@1");
     RUN(kv, op(OP_WRITE, "a", text("1")), op(OP_WRITE, "b", text("1")), op(OP_WRITE, "a", text("2")));
@@ -184,7 +184,7 @@ static void changes_come_without_gaps(void **state) {
 }
 
 static void the_past_is_as_it_was_or_gone(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     static const char *const values[] = {"", "1", "2", "3", "", "5", "5", "7"}; /* by revision; "": there was none */
     RUN(kv, bare(KV_REVISION, ""));
     for (int revision = 1; revision < 8; revision++)
@@ -209,7 +209,7 @@ static void the_past_is_as_it_was_or_gone(void **state) {
 
 /* However long the history is: a watcher that goes on from where an answer ended sees each change once. */
 static void a_watcher_gets_all_in_pieces(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     static char value[1001];
     memset(value, 'v', 1000);
     RUN(kv, bare(KV_REVISION, ""));
@@ -217,7 +217,7 @@ static void a_watcher_gets_all_in_pieces(void **state) {
     uint64_t next = 1, answers = 0;
     while (next <= 200) {
         struct kv_value v = look(kv, op(KV_CHANGES, "", number((int64_t)next))).values[0];
-        struct kv_row row, last = {0};
+        struct kv_row row, last = {};
         uint64_t changes = 0;
         while (kv_row_next(&v.bytes, &row)) {
             if (row.value.kind != KV_ABSENT) assert_int_equal(row.changed, next + changes++ / 2);
@@ -236,7 +236,7 @@ static void a_watcher_gets_all_in_pieces(void **state) {
 }
 
 static void the_keys_of_a_lease_end_with_it(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     uint32_t count;
     assert_int_equal(RUN(kv, op(KV_GRANT, "l", number(5000))).values[0].counter, 5000);
     assert_int_equal(RUN(kv, op(KV_GRANT, "l", number(5000))).status, KV_LEASE_EXISTS);
@@ -265,8 +265,8 @@ static void the_keys_of_a_lease_end_with_it(void **state) {
 
 /* One replica restored the snapshot of a release that kept no versions, another one applied the log from its start. */
 static void replicas_agree_after_an_upgrade(void **state) {
-    struct kv *a = kv_new(NULL), *b = kv_new(NULL);
-    struct buffer snapshot = {0};
+    struct kv *a = kv_new(nullptr), *b = kv_new(nullptr);
+    struct buffer snapshot = {};
     struct error e;
     for (int i = 0; i < 3; i++) RUN(a, op(OP_WRITE, "k", text("1")));
     kv_snapshot(a, &snapshot);
@@ -288,7 +288,7 @@ static void replicas_agree_after_an_upgrade(void **state) {
 }
 
 static void where_only_what_interferes_is_ordered_there_are_comparisons(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     kv_set_partial_order(kv, true);
     struct kv_op absent = compare("k", KV_OF_VERSION, KV_EQUAL, number(0));
     assert_int_equal(RUN(kv, absent, op(OP_WRITE, "k", text("1"))).status, KV_OK);
@@ -300,7 +300,7 @@ static void where_only_what_interferes_is_ordered_there_are_comparisons(void **s
 
 static void a_key_that_a_transaction_changes_twice_is_restored(void **state) {
     for (int partial_order = 0; partial_order < 2; partial_order++) {
-        struct kv *kv = kv_new(NULL);
+        struct kv *kv = kv_new(nullptr);
         kv_set_partial_order(kv, partial_order);
         assert_int_equal(RUN(kv, op(OP_APPEND, "k", number(1)), op(OP_APPEND, "k", number(2))).status, KV_OK);
         assert_restores_with(kv, partial_order);
@@ -320,7 +320,7 @@ static struct kv_op random_op(struct prng *p) {
     o.value = small ? number((int64_t)prng_below(p, 40)) : text(names[prng_below(p, 4)]);
     if (o.f == KV_ATTACH) o.value = text(names[prng_below(p, 2)]);
     if (o.f == KV_COMPARE) o.value = number((int64_t)prng_below(p, 20));
-    if (o.f == KV_COMPARE || o.f == OP_CAS) o.expected = prng_below(p, 2) ? (struct kv_value){0} : number(1);
+    if (o.f == KV_COMPARE || o.f == OP_CAS) o.expected = prng_below(p, 2) ? (struct kv_value){} : number(1);
     return o;
 }
 
@@ -328,7 +328,7 @@ static struct kv_op random_op(struct prng *p) {
 static void assert_changes_make_the_state(struct kv *kv, uint64_t begin) {
     struct kv_value v = look(kv, op(KV_CHANGES, "", number((int64_t)begin))).values[0];
     if (v.kind == KV_COUNTER) return; /* compacted */
-    uint64_t changed[4] = {0}, revision = begin - 1;
+    uint64_t changed[4] = {}, revision = begin - 1;
     struct kv_row row;
     while (kv_row_next(&v.bytes, &row)) {
         assert_true(row.changed >= revision);
@@ -348,11 +348,11 @@ static void assert_changes_make_the_state(struct kv *kv, uint64_t begin) {
 }
 
 static void random_commands_keep_changes_snapshots_and_hashes_in_step(void **state) {
-    unsigned statuses[KV_STATUSES] = {0};
+    unsigned statuses[KV_STATUSES] = {};
     for (uint64_t seed = first_seed(); seed < first_seed() + 300; seed++) {
         struct prng p;
         prng_seed(&p, seed, 1);
-        struct kv *kv = kv_new(NULL);
+        struct kv *kv = kv_new(nullptr);
         RUN(kv, bare(KV_REVISION, ""));
         for (int i = 0; i < 60; i++) {
             struct kv_op ops[4];
@@ -372,12 +372,12 @@ static void random_commands_keep_changes_snapshots_and_hashes_in_step(void **sta
 }
 
 static void a_damaged_snapshot_is_refused_or_canonical(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     RUN(kv, op(KV_GRANT, "l", number(5000)));
     RUN(kv, op(OP_WRITE, "a", text("1")), op(KV_ATTACH, "a", text("l")));
     RUN(kv, op(OP_WRITE, "b", text("1")));
     RUN(kv, bare(OP_DELETE, "b"));
-    struct buffer snapshot = {0}, again = {0};
+    struct buffer snapshot = {}, again = {};
     struct error e;
     kv_snapshot(kv, &snapshot);
     for (size_t size = 0; size < snapshot.size; size++)
@@ -398,14 +398,14 @@ static void a_damaged_snapshot_is_refused_or_canonical(void **state) {
 
 /* A replica of PBFT takes a snapshot from a source that may lie, and can check only these two hashes. */
 static void the_hashes_cover_every_byte_of_a_snapshot(void **state) {
-    struct kv *kv = kv_new(NULL), *trial = kv_new(NULL);
-    struct buffer snapshot = {0};
+    struct kv *kv = kv_new(nullptr), *trial = kv_new(nullptr);
+    struct buffer snapshot = {};
     RUN(kv, op(KV_GRANT, "l", number(1000)));
     RUN(kv, op(OP_WRITE, "a", text("first")), op(OP_APPEND, "list", number(7)), op(OP_ADD, "n", number(3)));
     RUN(kv, op(OP_WRITE, "a", text("second")), op(KV_ATTACH, "a", text("l")), bare(OP_DELETE, "n"));
     RUN(kv, op(OP_WRITE, "b", text("third")));
     RUN(kv, op(KV_COMPACT, "", number(1)));
-    uint64_t session = run(kv, 0, &(struct kv_op){0}).session;
+    uint64_t session = run(kv, 0, &(struct kv_op){}).session;
     struct kv_command read = {session, 1, 1, {bare(OP_READ, "a")}};
     kv_apply(kv, bytes_of(encoded, kv_command_encode(&read, encoded, sizeof encoded)), out, sizeof out);
     kv_snapshot(kv, &snapshot);
@@ -427,7 +427,7 @@ static void the_hashes_cover_every_byte_of_a_snapshot(void **state) {
 }
 
 static void a_revision_can_be_compacted_while_it_grows(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     char key[16];
     RUN(kv, op(KV_GRANT, "lease", number(1000)));
     for (uint32_t i = 0; i < 2 * KV_CHANGES_MAX + 10; i++) {
@@ -440,13 +440,13 @@ static void a_revision_can_be_compacted_while_it_grows(void **state) {
 }
 
 static void a_session_with_a_huge_result_is_restored(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     char name[KV_KEY_BYTES_MAX + 1];
     for (int i = 0; i < 256; i++) {
         snprintf(name, sizeof name, "%0255d", i);
         RUN(kv, op(KV_GRANT, name, number(1000)));
     }
-    struct kv_command c = {.session = run(kv, 0, &(struct kv_op){0}).session, .sequence = 1, .ops_count = KV_OPS_MAX};
+    struct kv_command c = {.session = run(kv, 0, &(struct kv_op){}).session, .sequence = 1, .ops_count = KV_OPS_MAX};
     for (int i = 0; i < KV_OPS_MAX; i++) c.ops[i] = bare(KV_LEASES, "");
     struct bytes command = bytes_of(encoded, kv_command_encode(&c, encoded, sizeof encoded));
     assert_int_equal(kv_apply(kv, command, out, sizeof out), 0);
@@ -455,14 +455,14 @@ static void a_session_with_a_huge_result_is_restored(void **state) {
 }
 
 static void the_past_lacks_the_writes_of_its_own_transaction(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     RUN(kv, op(OP_WRITE, "k", number(1)));
     assert_int_equal(RUN(kv, op(OP_WRITE, "k", number(2)), op(KV_PAST, "k", number(1))).values[1].counter, 1);
     kv_free(kv);
 }
 
 static void a_key_that_is_created_again_was_not_absent_before(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     RUN(kv, op(OP_WRITE, "k", number(1)));
     RUN(kv, bare(KV_REVISION, ""), bare(OP_DELETE, "k"), op(OP_WRITE, "k", number(2)));
     assert_int_equal(look(kv, op(KV_PAST, "k", number(1))).status, KV_COMPACTED);
@@ -489,5 +489,5 @@ int main(void) {
         cmocka_unit_test(the_past_lacks_the_writes_of_its_own_transaction),
         cmocka_unit_test(a_key_that_is_created_again_was_not_absent_before),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

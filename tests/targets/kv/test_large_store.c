@@ -24,7 +24,7 @@ static struct bytes data_of(const struct buffer *b) {
 
 static struct store *store_new(uint64_t seed) {
     struct store *s = xcalloc(1, sizeof *s);
-    s->kv = kv_new(NULL);
+    s->kv = kv_new(nullptr);
     kv_set_whole_bytes_max(s->kv, WHOLE_BYTES_MAX);
     prng_seed(&s->prng, seed, 0);
     return s;
@@ -68,12 +68,12 @@ static size_t save(struct store *s) {
 static int load(struct store *s, uint32_t first) {
     kv_clear(s->kv);
     for (uint32_t i = first; i < s->count; i++)
-        if (kv_load(s->kv, data_of(&s->saves[i]), i + 1 == s->count, NULL)) return -1;
+        if (kv_load(s->kv, data_of(&s->saves[i]), i + 1 == s->count, nullptr)) return -1;
     return 0;
 }
 
 static void expect_same_after_restart(struct store *s) {
-    struct buffer before = {0}, after = {0};
+    struct buffer before = {}, after = {};
     uint64_t hash = kv_hash(s->kv);
     kv_snapshot(s->kv, &before);
     assert_int_equal(load(s, s->first), 0);
@@ -134,7 +134,7 @@ static void changes_for_watches_do_not_multiply_on_disk(void **state) {
 static void an_image_reads_like_the_snapshot_of_its_time(void **state) {
     struct store *s = store_new(1);
     for (uint32_t round = 0; round < 20; round++) {
-        struct buffer expected = {0};
+        struct buffer expected = {};
         buffer_append(&expected, "prefix", 6);
         struct kv_image *image = kv_image_new(s->kv, data_of(&expected));
         kv_snapshot(s->kv, &expected);
@@ -159,5 +159,5 @@ int main(void) {
         cmocka_unit_test(changes_for_watches_do_not_multiply_on_disk),
         cmocka_unit_test(an_image_reads_like_the_snapshot_of_its_time),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

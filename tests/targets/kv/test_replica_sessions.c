@@ -12,7 +12,7 @@ enum { COMMANDS = 60 };
 static uint8_t out[KV_RESULT_BYTES_MAX];
 
 static struct kv *new_store(void) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     kv_set_partial_order(kv, true);
     return kv;
 }
@@ -54,7 +54,7 @@ static void an_opening_interferes_only_with_its_own_position(void **state) {
     uint64_t counter = 0;
     struct kv_command first = opening(kv, 0, &counter), second = opening(kv, 0, &counter);
     assert_false(interfere(first, second));
-    assert_false(interfere(first, opening(kv, 1, &(uint64_t){0})));
+    assert_false(interfere(first, opening(kv, 1, &(uint64_t){})));
     assert_false(interfere(first, increment(1, 1, "k")));
     assert_false(interfere(first, increment(second.sequence, 1, "k")));
     assert_true(interfere(first, increment(first.sequence, 1, "k")));
@@ -63,7 +63,7 @@ static void an_opening_interferes_only_with_its_own_position(void **state) {
 
 static void a_number_that_is_chosen_twice_is_given_once(void **state) {
     struct kv *kv = new_store();
-    struct kv_command same = opening(kv, 2, &(uint64_t){0});
+    struct kv_command same = opening(kv, 2, &(uint64_t){});
     uint64_t first = apply(kv, same).session;
     assert_int_equal(apply(kv, increment(first, 1, "k")).values[0].counter, 1);
 
@@ -76,17 +76,17 @@ static void a_number_that_is_chosen_twice_is_given_once(void **state) {
 
 static void after_a_restart_a_replica_expires_its_oldest_session(void **state) {
     struct kv *kv = new_store(), *restarted = new_store();
-    uint64_t counter = 0, ordinary = apply(kv, (struct kv_command){0}).session;
-    uint64_t other = apply(kv, opening(kv, 0, &(uint64_t){0})).session;
+    uint64_t counter = 0, ordinary = apply(kv, (struct kv_command){}).session;
+    uint64_t other = apply(kv, opening(kv, 0, &(uint64_t){})).session;
     uint64_t first = apply(kv, opening(kv, 14, &counter)).session;
     for (uint32_t i = 0; i < KV_SESSIONS_RAISED_MAX; i++) apply(kv, opening(kv, 14, &counter));
 
-    struct buffer snapshot = {0};
+    struct buffer snapshot = {};
     kv_snapshot(kv, &snapshot);
-    assert_int_equal(kv_restore(restarted, bytes_of(snapshot.data, snapshot.size), NULL), 0);
+    assert_int_equal(kv_restore(restarted, bytes_of(snapshot.data, snapshot.size), nullptr), 0);
     assert_int_equal(kv_hash(restarted), kv_hash(kv));
 
-    apply(restarted, opening(restarted, 14, &(uint64_t){0}));
+    apply(restarted, opening(restarted, 14, &(uint64_t){}));
     assert_int_equal(apply(restarted, (struct kv_command){.sequence = 1}).session, ordinary + 1);
     assert_int_equal(apply(restarted, increment(first, 1, "k")).status, KV_NO_SESSION);
     assert_int_equal(apply(restarted, increment(first + 1, 1, "k")).status, KV_NO_SESSION);
@@ -151,5 +151,5 @@ int main(void) {
         cmocka_unit_test(after_a_restart_a_replica_expires_its_oldest_session),
         cmocka_unit_test(commands_that_do_not_interfere_commute),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

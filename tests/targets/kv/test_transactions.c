@@ -60,7 +60,7 @@ static struct kv_value draw_value(struct trial *t) {
 
 /* Mostly what the key holds, so that comparisons succeed. */
 static struct kv_value draw_expected(struct trial *t, const struct model_value *v) {
-    if (below(t, 4) == 0) return below(t, 4) ? draw_value(t) : (struct kv_value){0};
+    if (below(t, 4) == 0) return below(t, 4) ? draw_value(t) : (struct kv_value){};
     return (struct kv_value){v->kind, v->counter, bytes_of(arena_copy(&t->model.arena, v->bytes, v->size), v->size)};
 }
 
@@ -112,7 +112,7 @@ static struct kv_op draw_lone_op(struct trial *t) {
 }
 
 static struct kv_command draw_command(struct trial *t, bool is_plain) {
-    struct kv_command c = {0};
+    struct kv_command c = {};
     if (below(t, 16) == 0) return c; /* opens a session */
     c.ops_count = (uint8_t)(1 + below(t, below(t, 8) ? 5 : KV_OPS_MAX));
     for (uint32_t i = 0, appends = 0; i < c.ops_count; i++) {
@@ -166,11 +166,11 @@ static const char *compare_results(struct trial *t, const struct kv_command *c, 
     if (r.values_count != expected->count) return "the number of answers";
     for (uint8_t i = 0; i < r.values_count; i++)
         if (!answers_agree(r.values[i], &expected->answers[i])) return "an answer";
-    return NULL;
+    return nullptr;
 }
 
 static const char *compare_contents(struct trial *t) {
-    struct kv_command c = {0};
+    struct kv_command c = {};
     for (int k = 0; k < KEYS; k++) {
         struct bytes key = bytes_str(key_names[k]);
         c.ops[c.ops_count++] =
@@ -183,7 +183,7 @@ static const char *compare_contents(struct trial *t) {
     if (t->model.detailed) c.ops[c.ops_count++] = (struct kv_op){KV_LEASES, bytes_str("")};
 
     struct model_result expected = model_run(&t->model, &c);
-    return compare_results(t, &c, &expected, true) ? "the contents, the changes or the leases" : NULL;
+    return compare_results(t, &c, &expected, true) ? "the contents, the changes or the leases" : nullptr;
 }
 
 static struct kv *new_store(const struct trial *t) {
@@ -203,10 +203,10 @@ static const char *restart(struct trial *t) {
         struct kv_command write = {.ops_count = 1, .ops = {{OP_WRITE, bytes_str("a/1"), number(1)}}};
         uint8_t command[64], result[64]; /* the receiver of a snapshot has contents of its own */
         kv_apply(next, bytes_of(command, kv_command_encode(&write, command, sizeof command)), result, sizeof result);
-        failed = !kv_can_restore(t->kv, snapshot) || kv_restore(next, snapshot, NULL);
+        failed = !kv_can_restore(t->kv, snapshot) || kv_restore(next, snapshot, nullptr);
     } else {
         for (struct buffer *part = saved - kv_save(t->kv, saved); part <= saved && !failed; part++)
-            failed = kv_load(next, bytes_of(part->data, part->size), part == saved, NULL);
+            failed = kv_load(next, bytes_of(part->data, part->size), part == saved, nullptr);
     }
 
     /* With a planted bug, the model must see the difference. */
@@ -214,7 +214,7 @@ static const char *restart(struct trial *t) {
     t->totals->limits_reached |= kv_take_limits_reached(t->kv);
     kv_free(t->kv);
     t->kv = next;
-    return failed ? "whether its snapshot is valid" : differs ? "the hash after a snapshot" : NULL;
+    return failed ? "whether its snapshot is valid" : differs ? "the hash after a snapshot" : nullptr;
 }
 
 static void count_result(struct totals *n, const struct kv_command *c, const struct model_result *r) {
@@ -268,7 +268,7 @@ static const char *run_seed(uint32_t seed, const struct kv_rules *rules, struct 
     for (int k = 0; k < KEYS; k++) t->model.data.rows[k].name = key_names[k];
     t->kv = new_store(t);
 
-    const char *difference = NULL;
+    const char *difference = nullptr;
     for (*step = 0; *step < STEPS && !(difference = run_step(t, *step)); ++*step) continue;
 
     totals->limits_reached |= kv_take_limits_reached(t->kv);
@@ -280,9 +280,9 @@ static const char *run_seed(uint32_t seed, const struct kv_rules *rules, struct 
 }
 
 static void the_store_agrees_with_the_model(void **state) {
-    struct totals n = {0};
+    struct totals n = {};
     for (uint32_t seed = first_seed(), step; seed < first_seed() + rounds(4000); seed++) {
-        const char *difference = run_seed(seed, NULL, &n, &step);
+        const char *difference = run_seed(seed, nullptr, &n, &step);
         if (difference) fail_msg("seed %u, command %u: the store and the model differ in %s", seed, step, difference);
     }
 
@@ -303,7 +303,7 @@ static void the_model_finds_each_planted_bug(void **state) {
     for (const struct mutant *m = kv_mutants; m->id; m++) {
         if (is_outside_the_state_machine(m->kv_rules)) continue;
         uint32_t seed = 1, step;
-        while (seed <= 200 && !run_seed(seed, m->kv_rules, &(struct totals){0}, &step)) seed++;
+        while (seed <= 200 && !run_seed(seed, m->kv_rules, &(struct totals){}, &step)) seed++;
         if (seed > 200) fail_msg("%s was not found", m->id);
     }
 }
@@ -313,5 +313,5 @@ int main(void) {
         cmocka_unit_test(the_store_agrees_with_the_model),
         cmocka_unit_test(the_model_finds_each_planted_bug),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -42,7 +42,7 @@ static void expect_items_from(struct model *m, uint32_t first) {
 }
 
 static void set(struct model *m, uint32_t key, uint16_t size) {
-    struct bytes value = {0};
+    struct bytes value = {};
     assert_int_equal(tree_get(&m->tree, KEY(key), &value), m->sizes[key] > 0);
     if (m->sizes[key]) check_value_of_size(value, m->sizes[key]);
     m->sizes[key] = size;
@@ -80,5 +80,5 @@ static void copies_keep_their_own_items_in_order(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(copies_keep_their_own_items_in_order)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -16,7 +16,7 @@ static void frames(struct bytes input) {
     for (size_t at = 0; at < input.size;) {
         enum wire_type type;
         struct bytes payload, rest = bytes_of(input.data + at, input.size - at);
-        const char *why = NULL;
+        const char *why = nullptr;
         int64_t took = wire_parse(rest, &type, &payload, &why);
         assert(took >= 0 || why);
         if (took <= 0) return;
@@ -29,7 +29,7 @@ static void frames(struct bytes input) {
 /* A right checksum is beyond a fuzzer: the frame is built around its bytes, then cut and bent. */
 static void built(struct bytes input) {
     if (input.size < 3) return;
-    struct buffer frame = {0};
+    struct buffer frame = {};
     enum wire_type type = (enum wire_type)(WIRE_HELLO + input.data[0] % (WIRE_TYPES - WIRE_HELLO)), seen;
     struct bytes tail = bytes_of(input.data + 3, input.size - 3), payload;
     size_t half = tail.size / 2;
@@ -51,7 +51,7 @@ static void status(struct bytes input) {
     struct wire_status s;
     if (!wire_status_decode(input, &s)) return;
     assert(memchr(s.reason, 0, sizeof s.reason));
-    struct buffer frame = {0};
+    struct buffer frame = {};
     wire_status_append(&frame, &s);
     buffer_free(&frame);
 }
@@ -74,7 +74,7 @@ static void payloads(struct bytes input) {
     uint8_t identity[IDENTITY_BYTES_MAX];
     if (identity_decode(input, &id)) {
         assert(identity_decode(bytes_of(identity, identity_encode(&id, identity)), &copy));
-        assert(identity_compare(&id, &copy, id.place, &(struct error){{0}}) == IDENTITY_MATCHES);
+        assert(identity_compare(&id, &copy, id.place, &(struct error){}) == IDENTITY_MATCHES);
     }
     if (wire_reply_decode(input, &reply)) within(reply.result, input);
 }
@@ -94,7 +94,7 @@ static void http(struct bytes input) {
 }
 
 static void records(struct bytes input, bool framed) {
-    struct buffer file = {0};
+    struct buffer file = {};
     uint64_t offset = 0;
     struct error e;
     if (framed) {
@@ -110,7 +110,7 @@ static void records(struct bytes input, bool framed) {
         if (found == 1) within(r.bytes, bytes_of(file.data, file.size));
     }
     struct replay_report report;
-    recording_replay(bytes_of(file.data, file.size), NULL, NULL, &report, &e);
+    recording_replay(bytes_of(file.data, file.size), nullptr, nullptr, &report, &e);
     buffer_free(&file);
 }
 

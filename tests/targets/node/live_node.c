@@ -82,7 +82,7 @@ static void be_the_node(const struct live_node *l) {
 }
 
 void live_start(struct live_node *l) {
-    fflush(NULL);
+    fflush(nullptr);
     l->pid = fork();
     assert_true(l->pid >= 0);
     if (l->pid == 0) be_the_node(l);
@@ -94,7 +94,7 @@ void live_start(struct live_node *l) {
 }
 
 static void fail_with_log(const struct live_node *l, const char *what) {
-    char text[4096] = {0};
+    char text[4096] = {};
     int fd = open(l->log, O_RDONLY | O_CLOEXEC);
     off_t size = lseek(fd, 0, SEEK_END);
     ssize_t n = pread(fd, text, sizeof text - 1, size > (off_t)sizeof text ? size - (off_t)sizeof text : 0);
@@ -107,7 +107,7 @@ int live_stop(struct live_node *l) {
     pid_t ended = 0;
     kv_cluster_close(l->client);
     free(l->client);
-    l->client = NULL;
+    l->client = nullptr;
     kill(l->pid, SIGTERM);
     for (int i = 0; i < PATIENCE_S * 100 && ended == 0; i++) {
         ended = waitpid(l->pid, &status, WNOHANG);
@@ -139,7 +139,7 @@ void live_clean(const struct live_node *l) {
 
 uint64_t live_serves(struct live_node *l) {
     uint8_t text[24];
-    struct buffer memory = {0};
+    struct buffer memory = {};
     struct kv_result r;
     struct kv_command put = {.ops_count = 1}, get = {.ops_count = 1};
     int size = snprintf((char *)text, sizeof text, "%llu", (unsigned long long)++l->puts);
@@ -157,9 +157,9 @@ uint64_t live_serves(struct live_node *l) {
 }
 
 void live_status(struct live_node *l, struct wire_status *out) {
-    struct buffer frame = {0}, answer = {0};
+    struct buffer frame = {}, answer = {};
     bool told = false;
-    wire_append(&frame, WIRE_ASK, NULL, 0);
+    wire_append(&frame, WIRE_ASK, nullptr, 0);
     l->client->deadline_ns = monotonic_ns() + PATIENCE_S * NS_PER_S;
     while (!told && monotonic_ns() < l->client->deadline_ns)
         told = kv_ask(l->client, 0, WIRE_ASK, bytes_of(frame.data, frame.size), WIRE_STATUS, PATIENCE_S * NS_PER_S,
@@ -172,11 +172,11 @@ void live_status(struct live_node *l, struct wire_status *out) {
 
 uint32_t live_log_count(const struct live_node *l, const char *text) {
     uint32_t count = 0;
-    char *line = NULL;
+    char *line = nullptr;
     size_t capacity = 0;
     FILE *in = fopen(l->log, "r");
     if (!in) return 0;
-    while (getline(&line, &capacity, in) > 0) count += strstr(line, text) != NULL;
+    while (getline(&line, &capacity, in) > 0) count += strstr(line, text) != nullptr;
     free(line);
     fclose(in);
     return count;
@@ -210,7 +210,7 @@ uint64_t live_resident_kb(const struct live_node *l) {
     FILE *in = fopen(path, "r");
     assert_non_null(in);
     while (fgets(line, sizeof line, in))
-        if (strncmp(line, "VmRSS:", 6) == 0) kb = strtoull(line + 6, NULL, 10);
+        if (strncmp(line, "VmRSS:", 6) == 0) kb = strtoull(line + 6, nullptr, 10);
     fclose(in);
     return kb;
 }
@@ -244,6 +244,6 @@ bool live_closes(int fd) {
 
 uint64_t live_fuzz_seconds(uint64_t usual) {
     const char *text = getenv("FUZZ_SECONDS");
-    uint64_t wanted = text ? strtoull(text, NULL, 10) : 0;
+    uint64_t wanted = text ? strtoull(text, nullptr, 10) : 0;
     return wanted > 60 ? wanted : usual;
 }

@@ -63,7 +63,7 @@ static void append_request(struct buffer *out, struct prng *p) {
 }
 
 static void append_frames(struct buffer *out, struct prng *p, uint64_t how) {
-    if (how != 0) live_append_hello(out, prng_chance(p, 900000) ? 0 : prng_next(p), WIRE_CLIENT, NODE_NONE, NULL);
+    if (how != 0) live_append_hello(out, prng_chance(p, 900000) ? 0 : prng_next(p), WIRE_CLIENT, NODE_NONE, nullptr);
     if (how <= 1) append_noise(out, p, prng_below(p, 2000));
     for (uint64_t i = prng_below(p, 40); i > 0 && how >= 2; i--) append_request(out, p);
 }
@@ -93,7 +93,7 @@ static void abuse(struct strangers *s) {
     int fd = live_reach(&s->at);
     if (fd < 0) return;
     s->f.connections++;
-    struct buffer out = {0};
+    struct buffer out = {};
     uint64_t how = prng_below(p, 7);
     s->append(&out, p, how);
     if (how == 3 && out.size) out.data[prng_below(p, out.size)] ^= (uint8_t)(1u << prng_below(p, 8));
@@ -178,7 +178,7 @@ static size_t count_closed(const int *fds, size_t count) {
 
 static void store_value(struct live_node *l, const char *key) {
     static uint8_t value[VALUE_BYTES];
-    struct buffer memory = {0};
+    struct buffer memory = {};
     struct kv_result r;
     struct kv_command put = {.ops_count = 1};
     put.ops[0] = (struct kv_op){.f = OP_WRITE, .key = bytes_str(key)};
@@ -191,7 +191,7 @@ static void store_value(struct live_node *l, const char *key) {
 /* Asks for so many large answers, and reads none. */
 static void read_slowly(struct figures *f, int fd, uint64_t answers) {
     uint8_t bytes[64];
-    struct buffer out = {0};
+    struct buffer out = {};
     struct kv_command get = {.ops_count = 1};
     get.ops[0] = (struct kv_op){.f = OP_READ, .key = bytes_str("large")};
     for (uint64_t token = 1; token <= answers; token++) {
@@ -206,16 +206,16 @@ static void read_slowly(struct figures *f, int fd, uint64_t answers) {
 /* The beginning of a large frame; its rest will come byte by byte, if ever. */
 static void write_slowly(struct figures *f, int fd) {
     static const uint8_t payload[WIRE_PAYLOAD_MAX];
-    struct buffer out = {0};
-    live_append_hello(&out, 0, WIRE_CLIENT, NODE_NONE, NULL);
+    struct buffer out = {};
+    live_append_hello(&out, 0, WIRE_CLIENT, NODE_NONE, nullptr);
     wire_append(&out, WIRE_REQUEST, &(struct bytes){payload, sizeof payload}, 1);
     transmit(f, fd, bytes_of(out.data, 60000));
     buffer_free(&out);
 }
 
 static void greet(struct figures *f, int fd) {
-    struct buffer out = {0};
-    live_append_hello(&out, 0, WIRE_CLIENT, NODE_NONE, NULL);
+    struct buffer out = {};
+    live_append_hello(&out, 0, WIRE_CLIENT, NODE_NONE, nullptr);
     transmit(f, fd, bytes_of(out.data, out.size));
     buffer_free(&out);
 }
@@ -223,7 +223,7 @@ static void greet(struct figures *f, int fd) {
 static void ten_thousand_connections_do_not_stop_it(void **state) {
     size_t files = raise_files(), count = files < CONNECTIONS + 200 ? files - 200 : CONNECTIONS, reached = 0;
     struct live_node l;
-    struct figures f = {0}, alone = {0};
+    struct figures f = {}, alone = {};
     live_prepare(&l, 1);
     live_start(&l);
     store_value(&l, "large");
@@ -266,7 +266,7 @@ static void ten_thousand_connections_do_not_stop_it(void **state) {
 static void unread_answers_do_not_take_all_memory(void **state) {
     size_t files = raise_files(), count = files < 900 ? files - 200 : 700;
     struct live_node l;
-    struct figures f = {0};
+    struct figures f = {};
     live_prepare(&l, 1);
     live_start(&l);
     store_value(&l, "large");
@@ -300,7 +300,7 @@ static void unread_answers_do_not_take_all_memory(void **state) {
 static void beyond_the_limit_connections_are_refused_aloud(void **state) {
     enum { FILES = 1000, MANY = 900 };
     struct live_node l;
-    struct figures f = {0};
+    struct figures f = {};
     if (raise_files() < MANY + 100) skip_because("too few open files are allowed");
     live_prepare(&l, 1);
     l.files_max = FILES;
@@ -337,7 +337,7 @@ static void a_crowd_of_silent_callers_does_not_keep_a_peer_out(void **state) {
         fds[i] = live_reach(&l.o.peers[0]);
         assert_true(fds[i] >= 0);
         if (i != CROWD / 2) continue;
-        struct buffer out = {0};
+        struct buffer out = {};
         peer = live_reach(&l.o.peers[0]);
         assert_true(peer >= 0);
         live_append_hello(&out, node_cluster_id("abuse"), 1, 0, "raft");
@@ -403,5 +403,5 @@ int main(int argc, char **argv) {
         cmocka_unit_test(dawdlers_do_not_keep_the_metrics),
     };
     if (argc > 1) cmocka_set_test_filter(argv[1]);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -43,7 +43,7 @@ static void serve(struct model *m, struct outcome *out) {
 
 /* Offers a steady load. A refused request is not repeated. */
 static struct outcome offer(struct model *m, uint64_t rate_hz, uint64_t seconds) {
-    struct outcome out = {0};
+    struct outcome out = {};
     for (uint64_t i = 0; i < rate_hz * seconds; i++) {
         m->now_ns += NS_PER_S / rate_hz;
         serve(m, &out);
@@ -134,5 +134,5 @@ int main(void) {
         cmocka_unit_test(the_backlog_of_a_new_leader_is_not_taken_for_distance),
         cmocka_unit_test(forgotten_requests_take_no_room),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -37,7 +37,7 @@ static void on_frame(void *ctx, struct channel *c, enum wire_type type, struct b
     s->frames++;
     if (!s->close_inside) return;
     channel_close(c);
-    s->channel = NULL;
+    s->channel = nullptr;
 }
 
 static void on_connect(void *ctx, struct channel *c) {
@@ -49,8 +49,8 @@ static void on_connect(void *ctx, struct channel *c) {
 static void on_close(void *ctx, struct channel *c, const char *why, bool sent_all) {
     struct side *s = ctx;
     assert_ptr_equal(c, s->channel);
-    assert_false(channel_send(c, WIRE_ASK, NULL, 0));
-    s->channel = NULL;
+    assert_false(channel_send(c, WIRE_ASK, nullptr, 0));
+    s->channel = nullptr;
     s->closes++;
     s->sent_all = sent_all;
     snprintf(s->why, sizeof s->why, "%s", why);
@@ -92,7 +92,7 @@ static void send_number(struct channel *c, uint64_t n, size_t padding) {
 
 static void many_frames_arrive_in_order(void **state) {
     struct world w;
-    world_open(&w, NULL);
+    world_open(&w, nullptr);
     for (uint64_t i = 0; i < 3000; i++) send_number(w.a.channel, i, i % 1000);
     for (uint64_t i = 0; i < 2000; i++) send_number(w.b.channel, i, 0);
     while (w.b.frames < 3000 || w.a.frames < 2000) uv_run(&w.loop, UV_RUN_ONCE);
@@ -126,7 +126,7 @@ static void frames_may_come_byte_by_byte(void **state) {
     struct world w;
     int raw;
     world_open(&w, &raw);
-    struct buffer b = {0};
+    struct buffer b = {};
     for (uint64_t i = 0; i < 20; i++) wire_append(&b, WIRE_MESSAGE, &(struct bytes){(uint8_t *)&i, 8}, 1);
     for (size_t i = 0; i < b.size; i++) {
         assert_int_equal(write(raw, b.data + i, 1), 1);
@@ -140,7 +140,7 @@ static void frames_may_come_byte_by_byte(void **state) {
 
 static void a_large_frame_comes_whole(void **state) {
     struct world w;
-    world_open(&w, NULL);
+    world_open(&w, nullptr);
     for (uint64_t i = 0; i < 3; i++) send_number(w.a.channel, i, 1 << 20);
     while (w.b.frames < 3) uv_run(&w.loop, UV_RUN_ONCE);
     world_close(&w);
@@ -151,7 +151,7 @@ static void garbage_ends_the_connection(void **state) {
     int raw;
     world_open(&w, &raw);
     uint64_t zero = 0;
-    struct buffer b = {0};
+    struct buffer b = {};
     wire_append(&b, WIRE_MESSAGE, &(struct bytes){(uint8_t *)&zero, 8}, 1);
     buffer_append(&b, "GET / HTTP/1.1\r\n", 16);
     assert_int_equal(write(raw, b.data, b.size), (ssize_t)b.size);
@@ -205,7 +205,7 @@ static void closing_with_queued_data_reports_that_not_all_was_sent(void **state)
 
 static void closing_inside_an_event_ends_delivery(void **state) {
     struct world w;
-    world_open(&w, NULL);
+    world_open(&w, nullptr);
     w.b.close_inside = true;
     for (uint64_t i = 0; i < 10; i++) send_number(w.a.channel, i, 0);
     while (w.a.closes == 0) uv_run(&w.loop, UV_RUN_ONCE);
@@ -216,11 +216,11 @@ static void closing_inside_an_event_ends_delivery(void **state) {
 
 static void a_dirty_channel_may_be_closed(void **state) {
     struct world w;
-    world_open(&w, NULL);
+    world_open(&w, nullptr);
     send_number(w.a.channel, 0, 0);
     send_number(w.b.channel, 0, 0);
     channel_close(w.a.channel);
-    w.a.channel = NULL;
+    w.a.channel = nullptr;
     channel_hub_flush(&w.hub);
     while (w.b.closes == 0) uv_run(&w.loop, UV_RUN_ONCE);
     assert_int_equal(w.b.frames, 0);
@@ -236,7 +236,7 @@ static void connecting_says_how_it_ended(void **state) {
     int listener = socket(AF_INET, SOCK_STREAM, 0);
     assert_int_equal(bind(listener, (struct sockaddr *)&to, size), 0);
     assert_int_equal(getsockname(listener, (struct sockaddr *)&to, &size), 0);
-    struct error e = {{0}};
+    struct error e = {};
     w.b.channel = channel_connect(&w.hub, &to, QUEUE_BYTES, &events, &w.b, &e); /* nobody listens yet */
     if (w.b.channel) {
         while (w.b.closes == 0) uv_run(&w.loop, UV_RUN_ONCE);
@@ -250,7 +250,7 @@ static void connecting_says_how_it_ended(void **state) {
     send_number(w.b.channel, 7, 0); /* waits for the connection */
     while (w.b.connects == 0) uv_run(&w.loop, UV_RUN_ONCE);
     turn(&w);
-    int fd = accept(listener, NULL, NULL);
+    int fd = accept(listener, nullptr, nullptr);
     uint8_t data[64];
     assert_int_equal(recv(fd, data, sizeof data, 0), WIRE_HEADER_BYTES + 8);
     close(fd);
@@ -272,5 +272,5 @@ int main(void) {
         cmocka_unit_test(a_dirty_channel_may_be_closed),
         cmocka_unit_test(connecting_says_how_it_ended),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

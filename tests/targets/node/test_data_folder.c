@@ -10,7 +10,7 @@ static void open_data_folder(const struct place *p, const char *found) {
     if (child == 0) {
         struct disk_file disk;
         struct error e;
-        if (chdir(p->top) || disk_file_open(&disk, "data", NULL, NULL, NULL, &e)) _exit(1);
+        if (chdir(p->top) || disk_file_open(&disk, "data", nullptr, nullptr, nullptr, &e)) _exit(1);
         struct disk *d = &disk.base;
         uint32_t file;
         _exit(found && (d->ops->open(d, found, false, &file) || d->ops->sync_now(d, file)));
@@ -34,11 +34,11 @@ static void expect_folder_to_survive(const char *preparation, const char *found)
 }
 
 static void a_folder_that_the_node_makes_survives(void **state) {
-    expect_folder_to_survive("true", NULL);
+    expect_folder_to_survive("true", nullptr);
 }
 
 static void a_folder_that_the_user_has_just_made_survives(void **state) {
-    expect_folder_to_survive("mkdir data", NULL);
+    expect_folder_to_survive("mkdir data", nullptr);
 }
 
 static void a_file_that_a_killed_node_has_left_survives(void **state) {
@@ -53,5 +53,5 @@ int main(void) {
     };
     unavailable = filesystem_unavailable();
     if (!unavailable && !enter_namespace()) unavailable = "no mount namespace can be made";
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

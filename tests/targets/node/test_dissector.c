@@ -53,7 +53,7 @@ static void add_packet(struct capture *c, struct bytes frame) {
 }
 
 static void add_frame(struct capture *c, enum wire_type type, struct bytes head, struct bytes body) {
-    struct buffer frame = {0};
+    struct buffer frame = {};
     wire_append(&frame, type, (struct bytes[]){head, body}, 2);
     add_packet(c, bytes_of(frame.data, frame.size));
     buffer_free(&frame);
@@ -92,7 +92,7 @@ static void add_configuration(struct capture *c) {
 
 static void add_range(struct capture *c) {
     static uint8_t out[KV_RESULT_BYTES_MAX];
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     struct kv_op write = {.f = OP_WRITE, .key = bytes_str("k"), .value = {.kind = KV_COUNTER, .counter = 7}};
     struct kv_op range = {.f = KV_RANGE, .value = {.kind = KV_COUNTER}};
     kv_apply(kv, encoded(&range), out, sizeof out); /* the store counts versions from then on */
@@ -136,7 +136,7 @@ static const struct {
     {"get k", OP(OP_READ)},
     {"put k", OP(OP_WRITE, TEXT)},
     {"set-add k", OP(OP_SET_ADD)},
-    {"compare k version <", OP(KV_COMPARE, .value = {KV_COUNTER, KV_COMPARED(KV_OF_VERSION, KV_LESS), {0}})},
+    {"compare k version <", OP(KV_COMPARE, .value = {KV_COUNTER, KV_COMPARED(KV_OF_VERSION, KV_LESS), {}})},
     {"else k", OP(KV_ELSE)},
     {"revision k", OP(KV_REVISION)},
     {"range k", OP(KV_RANGE)},
@@ -193,7 +193,7 @@ static void check_each_kind_of_message(void) {
 static void wireshark_shows_operations_and_results_by_name(void **state) {
     char path[] = "/tmp/harrow-dissector-XXXXXX", out[4096];
     struct capture c = begin_capture(path);
-    struct buffer expected = {0};
+    struct buffer expected = {};
     for (size_t i = 0; i < sizeof requests / sizeof *requests; i++) {
         add_request(&c, &requests[i].op);
         buffer_printf(&expected, "REQUEST %s\n", requests[i].shown);
@@ -226,5 +226,5 @@ static void wireshark_shows_operations_and_results_by_name(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(wireshark_shows_operations_and_results_by_name)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

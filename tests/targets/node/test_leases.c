@@ -122,7 +122,7 @@ static struct cluster *cluster_new(const struct protocol *p) {
         struct node *n = &c->node[i];
         n->cluster = c;
         sim_disk_init(&n->disk, &c->prng, on_sync, n);
-        n->replica = replica_new(p, NULL, &config);
+        n->replica = replica_new(p, nullptr, &config);
         boots(n);
     }
     return c;
@@ -199,7 +199,7 @@ static struct node *leader(struct cluster *c) {
         passes(c, 1);
     }
     fail_msg("no leader");
-    return NULL;
+    return nullptr;
 }
 
 /* Hands commands to a node, or to all if they may lie, without waiting for anything. */
@@ -395,5 +395,5 @@ int main(void) {
         cmocka_unit_test(one_clock_neither_shortens_nor_extends_a_lease_of_pbft),
         cmocka_unit_test(nothing_ticks_without_leases),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -34,7 +34,7 @@ struct liars { /* as nodes 2 and 3 of three */
 static void make_snapshot(struct buffer *out) {
     static uint8_t result[KV_RESULT_BYTES_MAX];
     uint8_t bytes[256];
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     struct kv_command c = {.ops_count = 1};
     c.ops[0] = (struct kv_op){.f = OP_ADD, .key = bytes_str("lie"), .value = {.kind = KV_COUNTER, .counter = 1}};
     size_t size = kv_command_encode(&c, bytes, sizeof bytes);
@@ -89,7 +89,7 @@ static void append_identity(struct buffer *out, uint8_t place) {
 
 static void say(struct liars *x, int i, const struct raft_message *m) {
     static uint8_t bytes[WIRE_PAYLOAD_MAX];
-    struct buffer out = {0};
+    struct buffer out = {};
     if (x->fds[i] < 0) {
         x->fds[i] = live_reach(&x->node.o.peers[0]);
         x->lies[i] = 0;
@@ -155,7 +155,7 @@ static uint32_t append_entries(struct liars *x, const struct raft_message *m, st
 
 static void lie(struct liars *x) {
     struct prng *p = &x->prng;
-    struct buffer data = {0};
+    struct buffer data = {};
     struct raft_message m = {.kind = (uint8_t)prng_between(p, RAFT_VOTE_REQUEST, RAFT_TIMEOUT_NOW),
                              .pre_vote = prng_chance(p, 400000),
                              .transfer = prng_chance(p, 100000),
@@ -303,7 +303,7 @@ static void a_snapshot_that_does_not_restore_is_not_kept(void **state) {
     for (look(&x); x.seen.applied_index != 50; look(&x)) continue;
     for (uint32_t i = 0; i < 2; i++) {
         x.seen.term += 1000;
-        say_chunk(&x, 60, i ? bytes_str("no snapshot at all") : bytes_of(NULL, 0), 0, true);
+        say_chunk(&x, 60, i ? bytes_str("no snapshot at all") : bytes_of(nullptr, 0), 0, true);
         while (live_log_count(&x.node, "does not restore") <= i) look(&x);
         await_service(&x);
         assert_int_equal(x.seen.applied_index, 50);
@@ -351,7 +351,7 @@ static void hellos_that_are_not_true_are_refused(void **state) {
     begin(&x, 1);
     look(&x);
     for (size_t i = 0; i < sizeof hellos / sizeof *hellos; i++) {
-        struct buffer out = {0};
+        struct buffer out = {};
         int fd = live_reach(&x.node.o.peers[0]);
         assert_true(fd >= 0);
         live_append_hello(&out, node_cluster_id(hellos[i].cluster), hellos[i].from, hellos[i].to, hellos[i].protocol);
@@ -375,5 +375,5 @@ int main(int argc, char **argv) {
         cmocka_unit_test(a_snapshot_without_end_does_not_take_all_memory),
     };
     if (argc > 1) cmocka_set_test_filter(argv[1]);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

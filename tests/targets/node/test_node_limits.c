@@ -37,7 +37,7 @@ static struct kv_op put(const char *key, struct bytes value) {
 
 /* Returns the revision after it; 0: it failed. */
 static uint64_t perform(struct kv_cluster *k, struct kv_command command) {
-    struct buffer memory = {0};
+    struct buffer memory = {};
     struct kv_result r;
     k->deadline_ns = monotonic_ns() + PATIENCE_S * NS_PER_S;
     bool done = kv_call(k, &command, &memory, &r) == 0 && r.status == KV_OK;
@@ -72,7 +72,7 @@ static void write_full_log(void) {
     struct error e;
     uv_loop_init(&loop);
     assert_int_equal(disk_file_open(&disk, node.data, &loop, on_synced, &wal, &e), 0);
-    assert_int_equal(wal_open(&disk.base, (struct wal_options){0}, &wal, &recovered, &e), WAL_OK);
+    assert_int_equal(wal_open(&disk.base, (struct wal_options){}, &wal, &recovered, &e), WAL_OK);
     wal_meta(wal, bytes_of(term_and_vote, sizeof term_and_vote));
     for (uint64_t i = 1; i <= OLD_LOG_ENTRIES; i++) wal_append(wal, i, 1, ENTRY_COMMAND, bytes_of(command, size));
     assert_int_equal(wal_flush(wal), 0);
@@ -125,7 +125,7 @@ static void put_keys(void) {
     static const uint8_t value[100];
     char keys[KV_OPS_MAX][16];
     for (uint32_t n = 0; n < KEYS;) {
-        struct kv_command command = {0};
+        struct kv_command command = {};
         for (uint8_t i = 0; i < KV_OPS_MAX && n < KEYS; i++, n++)
             command.ops[command.ops_count++] = put(key_of(n * 7919 % KEYS * 2, keys[i]), bytes_of(value, sizeof value));
         assert_true(perform(node.client, command));
@@ -157,7 +157,7 @@ static void move_a_key_for_ever(void) {
     char address[32], from[16], to[16];
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     snprintf(address, sizeof address, "127.0.0.1:%u", ntohs(node.o.clients[0].sin_port));
-    if (kv_cluster_parse(&k, address, NULL)) _exit(1);
+    if (kv_cluster_parse(&k, address, nullptr)) _exit(1);
     for (uint32_t n = 0;; n = (n + 1201) % KEYS) {
         struct kv_command move = {.ops_count = 2};
         move.ops[0] = (struct kv_op){.f = OP_DELETE, .key = bytes_str(key_of(2 * n + 1, from))};
@@ -175,7 +175,7 @@ static void pages_show_one_revision_while_keys_change(void **state) {
     if (mover == 0) move_a_key_for_ever();
     for (uint32_t moved = 0; moved < 30;) {
         struct kv_listing l = list("k/", 0);
-        assert_int_equal(waitpid(mover, NULL, WNOHANG), 0);
+        assert_int_equal(waitpid(mover, nullptr, WNOHANG), 0);
         assert_int_equal(l.count, KEYS + 1);
         for (size_t i = 0; i < l.count; i++)
             if (bytes_equal(l.rows[i].value.bytes, bytes_str("moves"))) assert_int_equal(l.rows[i].changed, l.revision);
@@ -184,7 +184,7 @@ static void pages_show_one_revision_while_keys_change(void **state) {
         kv_listing_free(&l);
     }
     kill(mover, SIGKILL);
-    waitpid(mover, NULL, 0);
+    waitpid(mover, nullptr, 0);
 }
 
 int main(void) {
@@ -195,5 +195,5 @@ int main(void) {
         cmocka_unit_test_setup_teardown(pages_show_one_revision_while_keys_change, prepare, clean),
     };
     signal(SIGPIPE, SIG_IGN);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

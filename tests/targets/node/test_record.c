@@ -121,14 +121,14 @@ static struct world *world_new(uint64_t seed, const char *mutant, uint64_t bytes
     for (uint8_t id = 0; id < NODES; id++) {
         struct node *n = &w->nodes[id];
         char path[128];
-        struct error e = {{0}};
+        struct error e = {};
         *n = (struct node){.world = w, .id = id};
         prng_seed(&n->prng, seed, id + 1u);
         sim_disk_init(&n->disk, &n->prng, on_sync, n);
         struct config c = config_of(n);
         path_of(w, id, path);
-        n->recorder = recorder_new(protocol_at(0), mutant ? mutant_find(mutant) : NULL, &c, bytes_max ? path : NULL,
-                                   bytes_max, &e);
+        n->recorder = recorder_new(protocol_at(0), mutant ? mutant_find(mutant) : nullptr, &c,
+                                   bytes_max ? path : nullptr, bytes_max, &e);
         assert_non_null(n->recorder);
         boot(n);
     }
@@ -138,7 +138,7 @@ static struct world *world_new(uint64_t seed, const char *mutant, uint64_t bytes
 static void end_recordings(struct world *w) {
     for (uint8_t id = 0; id < NODES; id++) {
         recorder_free(w->nodes[id].recorder);
-        w->nodes[id].recorder = NULL;
+        w->nodes[id].recorder = nullptr;
     }
 }
 
@@ -230,8 +230,8 @@ static struct bytes file_of(const struct world *w, uint8_t id) {
 static void expect_same(const struct world *w, uint8_t id, uint64_t hash, const struct probe *probe) {
     struct bytes file = file_of(w, id);
     struct replay_report report;
-    struct error e = {{0}};
-    int rc = recording_replay(file, NULL, NULL, &report, &e);
+    struct error e = {};
+    int rc = recording_replay(file, nullptr, nullptr, &report, &e);
     if (rc) fail_msg("%s", e.text);
     if (report.differs) fail_msg("input %llu: %s", (unsigned long long)report.differs_input, report.differs_what);
     assert_null(report.broken);
@@ -264,23 +264,23 @@ static void replays(const char *mutant, bool ended, bool bad_disks) {
 }
 
 static void a_recorded_node_is_the_same_again(void **state) {
-    replays(NULL, true, false);
+    replays(nullptr, true, false);
 }
 static void errors_of_its_disk_are_part_of_a_recording(void **state) {
-    replays(NULL, true, true);
+    replays(nullptr, true, true);
 }
 static void a_mutant_is_replayed_as_the_mutant(void **state) {
     replays("raft/no-append-fsync", true, false);
 }
 /* The file is read while the recorder lives, as after kill -9: nothing waits in memory. */
 static void a_recording_needs_no_clean_end(void **state) {
-    replays(NULL, false, false);
+    replays(nullptr, false, false);
 }
 
 /* The node goes on; its recording is whole up to where it ends, and says why. */
 static void a_recording_ends_in_order_at_its_size(void **state) {
     enum { BYTES_MAX = 100000, ONE_INPUT_MAX = 50000 };
-    struct world *w = world_new(9, NULL, BYTES_MAX);
+    struct world *w = world_new(9, nullptr, BYTES_MAX);
     run(w, 6000, false);
     for (uint8_t id = 0; id < NODES; id++) {
         const char *why = recorder_error(w->nodes[id].recorder);
@@ -289,9 +289,9 @@ static void a_recording_ends_in_order_at_its_size(void **state) {
         assert_true(replica_running(recorder_replica(w->nodes[id].recorder)));
         struct bytes file = file_of(w, id);
         struct replay_report report;
-        struct error e = {{0}};
+        struct error e = {};
         assert_in_range(file.size, BYTES_MAX, BYTES_MAX + ONE_INPUT_MAX);
-        if (recording_replay(file, NULL, NULL, &report, &e)) fail_msg("%s", e.text);
+        if (recording_replay(file, nullptr, nullptr, &report, &e)) fail_msg("%s", e.text);
         assert_false(report.cut);
         assert_false(report.differs);
         assert_true(report.inputs > 500);
@@ -304,7 +304,7 @@ static void a_recording_ends_in_order_at_its_size(void **state) {
 static void recording_changes_nothing(void **state) {
     uint64_t hash[2][NODES];
     for (int recorded = 0; recorded < 2; recorded++) {
-        struct world *w = world_new(7, NULL, recorded ? UINT64_MAX : 0);
+        struct world *w = world_new(7, nullptr, recorded ? UINT64_MAX : 0);
         run(w, 3000, true);
         for (uint8_t id = 0; id < NODES; id++)
             hash[recorded][id] = replica_state_hash(recorder_replica(w->nodes[id].recorder));
@@ -314,7 +314,7 @@ static void recording_changes_nothing(void **state) {
 }
 
 static struct bytes recorded(struct world **w) {
-    *w = world_new(5, NULL, UINT64_MAX);
+    *w = world_new(5, nullptr, UINT64_MAX);
     run(*w, 1500, false);
     end_recordings(*w);
     return file_of(*w, 0);
@@ -325,12 +325,12 @@ static void a_cut_file_replays_up_to_the_cut_and_says_so(void **state) {
     struct bytes file = recorded(&w);
     struct replay_report whole, part;
     struct error e;
-    assert_int_equal(recording_replay(file, NULL, NULL, &whole, &e), 0);
+    assert_int_equal(recording_replay(file, nullptr, nullptr, &whole, &e), 0);
     assert_false(whole.cut);
     for (size_t size = 400; size < file.size; size += file.size / 40 + 1) {
         uint8_t *copy = xmalloc(size); /* exactly that large, so that a read past it is seen */
         memcpy(copy, file.data, size);
-        assert_int_equal(recording_replay(bytes_of(copy, size), NULL, NULL, &part, &e), 0);
+        assert_int_equal(recording_replay(bytes_of(copy, size), nullptr, nullptr, &part, &e), 0);
         free(copy);
         assert_true(part.cut);
         assert_true(part.cut_offset <= size);
@@ -349,11 +349,11 @@ static void a_damaged_file_is_refused_with_the_offset(void **state) {
     prng_seed(&p, 1, 0);
     for (int i = 0; i < 60; i++) {
         struct replay_report report;
-        struct error e = {{0}};
+        struct error e = {};
         size_t at = prng_below(&p, file.size);
         uint8_t bit = (uint8_t)(1u << prng_below(&p, 8));
         data[at] ^= bit;
-        int rc = recording_replay(file, NULL, NULL, &report, &e);
+        int rc = recording_replay(file, nullptr, nullptr, &report, &e);
         /* A size that was damaged upwards looks like a cut, padding means nothing. */
         if (rc != 0)
             assert_non_null(strstr(e.text, at < 8 ? "not a recording" : "offset"));
@@ -388,7 +388,7 @@ static void a_diverging_replay_is_reported_at_its_input(void **state) {
     free((void *)(uintptr_t)file.data);
     file = file_of(w, 0);
     struct replay_report report;
-    assert_int_equal(recording_replay(file, NULL, NULL, &report, &e), 0);
+    assert_int_equal(recording_replay(file, nullptr, nullptr, &report, &e), 0);
     assert_true(report.differs);
     assert_in_range(report.differs_input, 199, 300);
     free((void *)(uintptr_t)file.data);
@@ -398,8 +398,8 @@ static void a_diverging_replay_is_reported_at_its_input(void **state) {
 static void a_recording_that_cannot_be_written_is_an_error(void **state) {
     struct node n = {.id = 0};
     struct config c = config_of(&n);
-    struct error e = {{0}};
-    assert_null(recorder_new(protocol_at(0), NULL, &c, "/nowhere/at/all", UINT64_MAX, &e));
+    struct error e = {};
+    assert_null(recorder_new(protocol_at(0), nullptr, &c, "/nowhere/at/all", UINT64_MAX, &e));
     assert_non_null(strstr(e.text, "/nowhere/at/all"));
 }
 
@@ -416,5 +416,5 @@ int main(void) {
         cmocka_unit_test(a_diverging_replay_is_reported_at_its_input),
         cmocka_unit_test(a_recording_that_cannot_be_written_is_an_error),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

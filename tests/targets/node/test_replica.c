@@ -114,7 +114,7 @@ static struct host *host_new(struct config config, const char *mutant) {
                                   .fatal = env_fatal,
                                   .observe = env_observe,
                                   .durable = env_durable};
-    h->replica = replica_new(&raft_protocol, mutant ? mutant_find(mutant) : NULL, &config);
+    h->replica = replica_new(&raft_protocol, mutant ? mutant_find(mutant) : nullptr, &config);
     struct error e;
     assert_int_equal(boots(h, &e), 0);
     return h;
@@ -140,7 +140,7 @@ static void settles(struct host *h) {
 static void crashes(struct host *h, bool power) {
     replica_stop(h->replica);
     if (power)
-        sim_disk_power_loss(&h->disk, (struct disk_crash){0});
+        sim_disk_power_loss(&h->disk, (struct disk_crash){});
     else
         sim_disk_process_crash(&h->disk);
     struct error e;
@@ -162,7 +162,7 @@ static struct probe probe_of(const struct host *h) {
 
 /* A cluster of one that leads itself. */
 static struct host *leader_new(struct config config) {
-    struct host *h = host_new(config, NULL);
+    struct host *h = host_new(config, nullptr);
     replica_timer(h->replica, h->now_ns, 0);
     settles(h);
     assert_int_equal(probe_of(h).role, ROLE_LEADER);
@@ -195,13 +195,13 @@ static const struct kv_command get = {.ops_count = 1, .ops = {{.f = OP_READ, .ke
 static const struct answer *answer(const struct host *h, uint64_t token) {
     for (uint32_t i = 0; i < h->answers_count; i++)
         if (h->answers[i].token == token) return &h->answers[i];
-    return NULL;
+    return nullptr;
 }
 
 static const struct raft_message vote_request = {.kind = RAFT_VOTE_REQUEST, .term = 1};
 
 static void a_vote_is_withheld_until_the_sync_has_ended(void **state) {
-    struct host *h = host_new(small_config(3), NULL);
+    struct host *h = host_new(small_config(3), nullptr);
     hears(h, vote_request);
     assert_true(h->sync_pending);
     assert_int_equal(h->sent_count, 0);
@@ -216,7 +216,7 @@ static void a_vote_is_withheld_until_the_sync_has_ended(void **state) {
 }
 
 static void unsynced_writes_are_never_reported(void **state) {
-    struct host *h = host_new(small_config(3), NULL);
+    struct host *h = host_new(small_config(3), nullptr);
     hears(h, vote_request);
     crashes(h, true);
     assert_int_equal(h->sent_count, 0);
@@ -226,7 +226,7 @@ static void unsynced_writes_are_never_reported(void **state) {
 
 static void a_mutant_sends_before_its_write_is_durable(void **state) {
     struct host *h = host_new(small_config(3), "raft/no-vote-fsync");
-    h->env.observe = NULL; /* its barrier does not hold: that is the point */
+    h->env.observe = nullptr; /* its barrier does not hold: that is the point */
     replica_stop(h->replica);
     struct error e;
     assert_int_equal(boots(h, &e), 0);
@@ -243,7 +243,7 @@ static struct raft_message append_request(uint64_t prev, uint32_t entries, uint8
     for (uint32_t i = 0; i < entries; i++) {
         write_u64(&w, 1);
         write_u8(&w, ENTRY_NOOP);
-        write_bytes(&w, bytes_of(NULL, 0));
+        write_bytes(&w, bytes_of(nullptr, 0));
     }
     return (struct raft_message){.kind = RAFT_APPEND_REQUEST,
                                  .term = 1,
@@ -257,7 +257,7 @@ static struct raft_message append_request(uint64_t prev, uint32_t entries, uint8
 static void withheld_messages_leave_in_order_and_whole(void **state) {
     struct config config = small_config(3);
     config.limits.log_entries_max = 4096;
-    struct host *h = host_new(config, NULL);
+    struct host *h = host_new(config, nullptr);
     uint8_t data[64];
     for (uint64_t i = 0; i < 1000; i++) {
         hears(h, append_request(i, 1, data, sizeof data));
@@ -326,7 +326,7 @@ static void a_burst_is_refused_beyond_the_window_and_leaves_no_trace(void **stat
 
 static void a_retry_gets_the_answer_of_the_command_that_is_under_way(void **state) {
     struct host *h = leader_new(small_config(1));
-    requests(h, 1, &(struct kv_command){0});
+    requests(h, 1, &(struct kv_command){});
     settles(h);
     struct kv_command c = add(h->answers[0].result.session, 1);
     uint64_t appends = h->appends;
@@ -403,16 +403,16 @@ static struct raft_message snapshot_request(uint64_t index, struct bytes data, u
 }
 
 static void a_snapshot_from_the_leader_replaces_the_state(void **state) {
-    struct kv *kv = kv_new(NULL);
+    struct kv *kv = kv_new(nullptr);
     static uint8_t bytes[1 << 17], result[KV_RESULT_BYTES_MAX];
-    struct buffer snapshot = {0};
+    struct buffer snapshot = {};
     static const uint32_t no_header = 0;
     struct kv_command c = add(0, 0);
     size_t size = kv_command_encode(&c, bytes, sizeof bytes);
     for (uint32_t i = 0; i < 9; i++) kv_apply(kv, bytes_of(bytes, size), result, sizeof result);
     buffer_append(&snapshot, &no_header, sizeof no_header);
     kv_snapshot(kv, &snapshot);
-    struct host *h = host_new(small_config(3), NULL);
+    struct host *h = host_new(small_config(3), nullptr);
     hears(h, append_request(0, 5, bytes, sizeof bytes));
     settles(h);
     h->sent_count = 0;
@@ -474,7 +474,7 @@ static void reads_go_the_way_of_the_protocol_and_their_places_are_free_again(voi
     }
     assert_int_equal(h->appends, appends);
     host_free(h);
-    h = host_new(small_config(3), NULL); /* a follower refuses them, and frees them, too */
+    h = host_new(small_config(3), nullptr); /* a follower refuses them, and frees them, too */
     for (uint64_t token = 1; token <= 100; token++) {
         requests(h, token, &get);
         assert_int_equal(answer(h, token)->status, STATUS_NOT_LEADER);
@@ -508,7 +508,7 @@ static void a_failed_sync_stops_the_replica_for_good(void **state) {
     hears(h, vote_request);
     assert_int_equal(h->answers_count, 0);
     assert_int_equal(h->fatals, 1);
-    h->disk.condition = (struct disk_condition){0};
+    h->disk.condition = (struct disk_condition){};
     crashes(h, true); /* a new process finds what is really there */
     leads_again(h);
     requests(h, 3, &c);
@@ -554,7 +554,7 @@ static void a_rotten_log_is_refused_with_the_place(void **state) {
     replica_stop(h->replica);
     sim_disk_process_crash(&h->disk);
     uint32_t refused = 0;
-    struct error e = {0};
+    struct error e = {};
     h->disk.condition.read_rot_ppm = PPM;
     for (uint32_t i = 0; i < 50 && !refused; i++) {
         refused += boots(h, &e) != 0;
@@ -656,5 +656,5 @@ int main(void) {
         cmocka_unit_test(a_full_store_refuses_writes_until_keys_are_deleted),
         cmocka_unit_test(incremental_snapshots_survive_crashes_and_each_file_is_checked),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -112,7 +112,7 @@ static void starts_succeed_when_the_fault_has_ended(void **state) {
 }
 
 static void both_at_once_are_refused(void **state) {
-    struct error e = {{0}};
+    struct error e = {};
     struct world_config c = driver_config(1);
     struct fault_spec f = {.kind = FAULT_KILL, .nodes = 1, .kill = {.grace_ns = 1, .failed_starts = 1}};
     driver_init(&d, &c);
@@ -129,5 +129,5 @@ int main(void) {
         cmocka_unit_test(starts_succeed_when_the_fault_has_ended),
         cmocka_unit_test(both_at_once_are_refused),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -12,17 +12,17 @@
 #include "targets/node/wire.h"
 
 static int64_t parse(struct bytes data, enum wire_type *type, struct bytes *payload) {
-    const char *why = NULL;
+    const char *why = nullptr;
     int64_t size = wire_parse(data, type, payload, &why);
-    assert_true((size < 0) == (why != NULL));
+    assert_true((size < 0) == (why != nullptr));
     return size;
 }
 
 static void a_frame_is_its_parts_in_order(void **state) {
-    struct buffer b = {0};
+    struct buffer b = {};
     struct bytes parts[] = {bytes_str("to"), bytes_str(""), bytes_str("gether")};
     wire_append(&b, WIRE_REQUEST, parts, 3);
-    wire_append(&b, WIRE_ASK, NULL, 0);
+    wire_append(&b, WIRE_ASK, nullptr, 0);
     enum wire_type type;
     struct bytes payload;
     int64_t size = parse(bytes_of(b.data, b.size), &type, &payload);
@@ -37,7 +37,7 @@ static void a_frame_is_its_parts_in_order(void **state) {
 }
 
 static void an_unfinished_frame_is_waited_for(void **state) {
-    struct buffer b = {0};
+    struct buffer b = {};
     wire_append(&b, WIRE_MESSAGE, &(struct bytes){(const uint8_t *)"payload", 7}, 1);
     enum wire_type type;
     struct bytes payload;
@@ -47,7 +47,7 @@ static void an_unfinished_frame_is_waited_for(void **state) {
 
 /* No single changed bit goes through, and none makes the receiver wait for bytes that were never sent. */
 static void a_changed_bit_is_refused_at_once(void **state) {
-    struct buffer b = {0};
+    struct buffer b = {};
     wire_append(&b, WIRE_MESSAGE, &(struct bytes){(const uint8_t *)"payload", 7}, 1);
     for (size_t bit = 0; bit < (WIRE_HEADER_BYTES + 7) * 8; bit++) {
         b.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
@@ -86,7 +86,7 @@ static void a_status_comes_back_as_it_was(void **state) {
                             .fast_commits = 4,
                             .slow_commits = 5};
     memset(s.reason, 'x', sizeof s.reason - 1);
-    struct buffer b = {0};
+    struct buffer b = {};
     wire_status_append(&b, &s);
     enum wire_type type;
     struct bytes payload;
@@ -108,5 +108,5 @@ int main(void) {
         cmocka_unit_test(a_changed_bit_is_refused_at_once), cmocka_unit_test(too_large_is_refused_by_the_header_alone),
         cmocka_unit_test(a_status_comes_back_as_it_was),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

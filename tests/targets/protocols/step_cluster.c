@@ -277,7 +277,7 @@ static void execute_all(struct step_cluster *c, uint8_t id) {
     struct step_node *n = &c->node[id];
     for (uint32_t i = 0; i < n->fx.count && n->up; i++) execute(c, id, &n->fx.items[i]);
     n->fx.count = n->fx.scratch_size = 0;
-    const char *broken = n->up ? c->protocol->check(n->state) : NULL;
+    const char *broken = n->up ? c->protocol->check(n->state) : nullptr;
     if (!broken) return;
     fprintf(stderr, "n%u: %s\n", id + 1u, broken);
     abort();
@@ -393,7 +393,7 @@ const char *step_restart(struct step_cluster *c, uint8_t node) {
     memset(n->state, 0xa5, c->protocol->state_size(&n->config)); /* start() must not rely on volatile state */
     for (size_t i = 0; i < STEP_TIMERS; i++) n->timers[i] = UINT64_MAX;
     n->up = true;
-    n->fatal = NULL;
+    n->fatal = nullptr;
     n->writes_count = n->withheld_count = n->receiving.size = n->transcript.size = 0;
     n->durable = n->fx.written = 0;
     n->log_last = n->entries_count ? n->entries[n->entries_count - 1].index : n->snapshot_index;
@@ -405,8 +405,8 @@ const char *step_restart(struct step_cluster *c, uint8_t node) {
 struct member_id step_enlist(struct step_cluster *c, uint8_t node) {
     struct step_node *n = &c->node[node];
     n->config.incarnation++;
-    n->config.founders = (struct members){0};
-    n->meta = n->snapshot = n->fx.snapshot = (struct bytes){0};
+    n->config.founders = (struct members){};
+    n->meta = n->snapshot = n->fx.snapshot = (struct bytes){};
     n->snapshot_index = n->snapshot_term = n->entries_count = n->fx.snapshot_index = 0;
     step_restart(c, node);
     return (struct member_id){.incarnation = n->config.incarnation};
@@ -586,7 +586,7 @@ const struct step_answer *step_answer(const struct step_cluster *c, uint8_t node
     const struct step_node *n = &c->node[node];
     for (uint32_t i = 0; i < n->answers_count; i++)
         if (n->answers[i].token == token) return &n->answers[i];
-    return NULL;
+    return nullptr;
 }
 
 struct probe step_probe(const struct step_cluster *c, uint8_t node) {

@@ -81,7 +81,7 @@ static uint64_t wrong_hash(struct effects *fx, uint64_t offset, struct bytes chu
 }
 
 static void pbft_installs_only_the_state_that_others_vouch_for(void **state) {
-    struct load l = {.c = step_new(protocol_find("pbft"), 4, NULL, 1)};
+    struct load l = {.c = step_new(protocol_find("pbft"), 4, nullptr, 1)};
     struct step_node *late = &l.c->node[3];
     step_crash(l.c, 3);
     commands(&l, 3, 300, 10 * NS_PER_MS);
@@ -90,7 +90,7 @@ static void pbft_installs_only_the_state_that_others_vouch_for(void **state) {
     step_run(l.c, 3 * NS_PER_S);
     assert_int_equal(late->applied_count, 0);
 
-    late->fx.hash_received = NULL;
+    late->fx.hash_received = nullptr;
     step_run(l.c, 3 * NS_PER_S);
     assert_int_equal(late->applied_count, 300);
     step_free(l.c);
@@ -99,7 +99,7 @@ static void pbft_installs_only_the_state_that_others_vouch_for(void **state) {
 /* A round trip takes more than two heartbeats, and nothing new is asked that would tell who is behind. */
 static void lost_messages_are_resent_over_slow_links(void **state) {
     for (size_t k = 0; protocol_at(k); k++) {
-        struct load l = {.c = step_new(protocol_at(k), 5, NULL, 1)};
+        struct load l = {.c = step_new(protocol_at(k), 5, nullptr, 1)};
         struct step_cluster *c = l.c;
         c->latency_ns = 60 * NS_PER_MS;
         step_run(c, 3 * NS_PER_S);
@@ -119,7 +119,7 @@ static void lost_messages_are_resent_over_slow_links(void **state) {
 static void large_commands_do_not_fill_the_memory_for_good(void **state) {
     char command[1000];
     for (size_t k = 0; protocol_at(k); k++) {
-        struct step_cluster *c = step_new(protocol_at(k), 3, NULL, 1);
+        struct step_cluster *c = step_new(protocol_at(k), 3, nullptr, 1);
         step_run(c, 2 * NS_PER_S);
         uint32_t ok = 0;
         for (uint32_t token = 1; token <= 300; token++) {
@@ -180,5 +180,5 @@ int main(void) {
         cmocka_unit_test(large_commands_do_not_fill_the_memory_for_good),
         cmocka_unit_test(small_limits_never_stop_progress),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

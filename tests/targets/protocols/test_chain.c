@@ -19,7 +19,7 @@ static void keep_chain(void *ctx, const char *name, uint64_t value) {
 }
 
 static struct order chain_at(const struct step_cluster *c, uint8_t node) {
-    struct order o = {0};
+    struct order o = {};
     chain_protocol.visit(c->node[node].state, &(struct visitor){&o, keep_chain});
     return o;
 }
@@ -271,7 +271,7 @@ static void a_tail_that_restarts_serves_only_in_a_later_epoch(void **state) {
 }
 
 static void a_node_that_starts_late_is_in_the_first_chain(void **state) {
-    struct step_cluster *c = step_new(&chain_protocol, 3, NULL, 1);
+    struct step_cluster *c = step_new(&chain_protocol, 3, nullptr, 1);
     step_crash(c, 2);
     while (step_leader(c) == NODE_NONE) step_run(c, NS_PER_MS);
     step_boot(c, 2);
@@ -294,7 +294,7 @@ static void the_head_hands_over_without_a_timeout(void **state) {
 
 static void malformed_chains_are_refused(void **state) {
     static const struct order wrong[] = {{0}, {2, {1, 1}}, {1, {1}}, {2, {1, 7}}, {2, {2, 1}}};
-    struct step_cluster *c = step_new(&chain_protocol, 3, NULL, 1);
+    struct step_cluster *c = step_new(&chain_protocol, 3, nullptr, 1);
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
         uint8_t bytes[64];
         struct chain_message m = {.kind = CHAIN_HEARTBEAT, .epoch = 1, .order = wrong[i]};
@@ -395,5 +395,5 @@ int main(void) {
         cmocka_unit_test(each_invariant_can_fail),
         cmocka_unit_test(replicas_converge_after_random_faults),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -22,7 +22,7 @@ static int end(void **state) {
 }
 
 static void begin(void) {
-    end(NULL);
+    end(nullptr);
     o = (struct observer){&multipaxos_protocol, invariants->create(), .nodes = 5, .founders = N1 | N2 | N3};
     invariants->reset(&o);
 }
@@ -167,5 +167,5 @@ int main(void) {
         cmocka_unit_test(a_removed_node_leads_only_until_it_knows_of_a_later_slot),
         cmocka_unit_test(an_empty_disk_needs_a_new_incarnation),
     };
-    return cmocka_run_group_tests(tests, NULL, end);
+    return cmocka_run_group_tests(tests, nullptr, end);
 }

@@ -71,7 +71,7 @@ static struct bytes copy(struct bytes b) {
 
 static void release(struct bytes *b) {
     free((void *)(uintptr_t)b->data);
-    *b = (struct bytes){0};
+    *b = (struct bytes){};
 }
 
 struct given { /* a command's bytes */
@@ -102,7 +102,7 @@ static void store(struct node *n, struct stored s) {
 
 static void take_snapshot(struct node *n, const struct effect *e, struct bytes header, const void *order,
                           size_t bytes) {
-    struct buffer b = {0};
+    struct buffer b = {};
     uint32_t size = (uint32_t)header.size;
     buffer_append(&b, &size, sizeof size);
     buffer_append(&b, header.data, header.size);
@@ -179,7 +179,7 @@ static void carry_out(struct cluster *c, uint8_t id, const struct effect *e) {
         n->pending_taken = e->written;
         break;
     case EFFECT_SNAPSHOT_RECEIVE: {
-        struct buffer b = {0};
+        struct buffer b = {};
         if (e->offset) buffer_append(&b, n->receiving.data, n->receiving.size);
         assert_int_equal(e->offset, b.size);
         buffer_append(&b, e->bytes.data, e->bytes.size);
@@ -209,7 +209,7 @@ static void step(struct cluster *c, uint8_t id, struct event ev) {
 static const struct stored *newest_snapshot(const struct node *n) {
     for (size_t k = n->disk_count; k-- > 0;)
         if (n->disk[k].snapshot && n->disk[k].written <= n->durable) return &n->disk[k];
-    return NULL;
+    return nullptr;
 }
 
 static void load_order(struct node *n, struct bytes order) {
@@ -219,7 +219,7 @@ static void load_order(struct node *n, struct bytes order) {
 
 static void show_snapshot(struct node *n) {
     const struct stored *s = newest_snapshot(n);
-    n->fx.snapshot = s ? s->data : (struct bytes){0};
+    n->fx.snapshot = s ? s->data : (struct bytes){};
     n->fx.snapshot_index = s ? s->index : 0;
 }
 
@@ -522,7 +522,7 @@ static struct outcome run(uint8_t nodes, uint64_t seed, const struct epaxos_rule
 static void all_is_well(uint8_t nodes, uint32_t snapshots, uint32_t steps, uint32_t conflicts, uint32_t disturbance) {
     size_t fast = 0, slow = 0, answered = 0;
     for (uint64_t seed = first_seed(); seed < first_seed() + rounds(60); seed++) {
-        struct outcome o = run(nodes, seed, NULL, snapshots, steps, conflicts, disturbance);
+        struct outcome o = run(nodes, seed, nullptr, snapshots, steps, conflicts, disturbance);
         if (o.broken) fail_msg("%u nodes, seed %llu: %s", nodes, (unsigned long long)seed, o.broken);
         fast += o.fast;
         slow += o.slow;
@@ -562,7 +562,7 @@ static void broken_rules_are_noticed(void **state) {
     };
     for (size_t k = 0; k < sizeof all / sizeof *all; k++) {
         const struct epaxos_rules *rules = mutant_find(all[k].mutant)->rules;
-        struct outcome o = {0};
+        struct outcome o = {};
         uint64_t seed = 0;
         while (!o.broken && ++seed <= 400) o = run(all[k].nodes, seed, rules, 0, 6000, 60, 12);
         if (!o.broken) fail_msg("%s is not noticed", all[k].mutant);
@@ -576,5 +576,5 @@ int main(void) {
         cmocka_unit_test(six_replicas_agree),       cmocka_unit_test(replicas_that_were_away_catch_up_by_snapshots),
         cmocka_unit_test(broken_rules_are_noticed),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -59,5 +59,5 @@ int main(void) {
         cmocka_unit_test(a_later_record_keeps_the_proposal),
         cmocka_unit_test(kept_commands_must_be_in_the_used_memory),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

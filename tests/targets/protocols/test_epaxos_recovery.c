@@ -71,8 +71,8 @@ static void loses_patience(struct step_cluster *c, uint8_t node) {
     step_event(c, node, (struct event){.kind = EVENT_TIMER, .timer = {.id = 0}});
     uint32_t pinged = 0;
     for (uint8_t q = 0; q < c->nodes; q++)
-        if (find(c, node, q, EPAXOS_PING, (struct epaxos_id){0}) != SIZE_MAX) pinged |= 1u << q;
-    asks(c, node, pinged, EPAXOS_PING, (struct epaxos_id){0});
+        if (find(c, node, q, EPAXOS_PING, (struct epaxos_id){}) != SIZE_MAX) pinged |= 1u << q;
+    asks(c, node, pinged, EPAXOS_PING, (struct epaxos_id){});
     if (pinged) step_event(c, node, (struct event){.kind = EVENT_TIMER, .timer = {.id = 0}});
 }
 
@@ -137,7 +137,7 @@ static bool recovery_after_a_recovery_keeps_the_value(const struct epaxos_rules 
 }
 
 static void a_second_recovery_keeps_what_was_committed(void **state) {
-    assert_true(recovery_after_a_recovery_keeps_the_value(NULL));
+    assert_true(recovery_after_a_recovery_keeps_the_value(nullptr));
 }
 
 static void one_ballot_for_promises_and_votes_loses_what_was_committed(void **state) {
@@ -146,7 +146,7 @@ static void one_ballot_for_promises_and_votes_loses_what_was_committed(void **st
 
 /* The answers to both copies of the Prepare count together. */
 static void an_unanswered_prepare_is_sent_again_with_its_ballot(void **state) {
-    struct step_cluster *c = dialogue(5, NULL);
+    struct step_cluster *c = dialogue(5, nullptr);
     step_propose(c, A, 1, "of A");
     reaches(c, A, B, EPAXOS_PREACCEPT, FIRST_OF_A, 1);
     loses_patience(c, B);
@@ -161,7 +161,7 @@ static void an_unanswered_prepare_is_sent_again_with_its_ballot(void **state) {
  * recovery finds that out and waits; E's command is committed after A's, as B told it; then E's recovery finds the
  * attributes that A committed. */
 static void a_fast_commit_is_found_beside_what_interferes(void **state) {
-    struct step_cluster *c = dialogue(5, NULL);
+    struct step_cluster *c = dialogue(5, nullptr);
     step_propose(c, A, 1, "of A");
     step_propose(c, E, 2, "of E");
     asks(c, A, 1u << B | 1u << C, EPAXOS_PREACCEPT, FIRST_OF_A);
@@ -212,7 +212,7 @@ static bool recovery_orders_what_was_never_committed(const struct epaxos_rules *
 }
 
 static void a_command_that_conflicts_with_a_commit_is_given_up(void **state) {
-    assert_true(recovery_orders_what_was_never_committed(NULL, 1u << D | 1u << E));
+    assert_true(recovery_orders_what_was_never_committed(nullptr, 1u << D | 1u << E));
 }
 
 static void without_try_preaccept_it_is_committed_out_of_order(void **state) {
@@ -223,7 +223,7 @@ static void without_try_preaccept_it_is_committed_out_of_order(void **state) {
 /* stale_reads/missed-no-op.lua shows how a write is lost without such a dependency. */
 static void a_noop_behind_an_open_instance_stays_a_dependency(void **state) {
     for (int restarts = 0; restarts < 2; restarts++) {
-        struct step_cluster *c = dialogue(5, NULL);
+        struct step_cluster *c = dialogue(5, nullptr);
         const struct epaxos_id y = {A, 2}, x = {B, 1};
         step_propose(c, A, 1, "unfinished");
         step_propose(c, A, 2, "of A");
@@ -240,7 +240,7 @@ static void a_noop_behind_an_open_instance_stays_a_dependency(void **state) {
 }
 
 static void a_command_that_its_leader_did_not_commit_is_given_up(void **state) {
-    assert_true(recovery_orders_what_was_never_committed(NULL, 1u << A | 1u << D));
+    assert_true(recovery_orders_what_was_never_committed(nullptr, 1u << A | 1u << D));
 }
 
 static void if_the_leader_is_ignored_it_is_committed_out_of_order(void **state) {
@@ -251,7 +251,7 @@ static void if_the_leader_is_ignored_it_is_committed_out_of_order(void **state) 
 /* Six replicas, A and D are gone. B and C know A's command, E and F know D's: each as many as are tolerated to crash,
  * and with the leader's no majority. */
 static void halves_of_an_even_cluster_do_not_recover_apart(void **state) {
-    struct step_cluster *c = dialogue(6, NULL);
+    struct step_cluster *c = dialogue(6, nullptr);
     step_propose(c, A, 1, "of A");
     step_propose(c, D, 2, "of D");
     for (uint8_t q = B; q <= C; q++) reaches(c, A, q, EPAXOS_PREACCEPT, FIRST_OF_A, 1);
@@ -275,7 +275,7 @@ static void commits_with_c_and_d(struct step_cluster *c, struct epaxos_id id) {
 /* E leads so much that C and D forget the first of it. Then A and E are gone, and B recovers a command that C and D
  * hear of now, and that all of E's should have waited for, or it for them. */
 static void a_replica_that_forgot_a_conflict_does_not_block_recovery(void **state) {
-    struct step_cluster *c = dialogue(5, NULL);
+    struct step_cluster *c = dialogue(5, nullptr);
     step_propose(c, A, 1, "of A");
     reaches(c, A, B, EPAXOS_PREACCEPT, FIRST_OF_A, 1);
     for (uint32_t k = 1; k <= 60; k++) {
@@ -374,7 +374,7 @@ static void a_recovery_ends_if_all_survivors_forgot_what_interferes(void **state
 /* A's first command reaches nobody, its second tells B that there is a first. B gives that up. A, which lives, leads it
  * again, once, though it is told twice. */
 static void an_unheard_command_is_given_up_and_proposed_again_once(void **state) {
-    struct step_cluster *c = dialogue(5, NULL);
+    struct step_cluster *c = dialogue(5, nullptr);
     step_propose(c, A, 1, "first");
     all_else_is_lost(c);
     step_propose(c, A, 2, "second");
@@ -404,7 +404,7 @@ static void an_unheard_command_is_given_up_and_proposed_again_once(void **state)
 
 /* A's second command reaches B and C before A's disk has it, and the crash loses it. */
 static struct step_cluster *a_leader_forgot_its_command(void) {
-    struct step_cluster *c = dialogue(5, NULL);
+    struct step_cluster *c = dialogue(5, nullptr);
     step_propose(c, A, 1, "first");
     step_settle(c);
     c->node[A].stalled = true;
@@ -436,7 +436,7 @@ static void a_restarted_leader_does_not_deny_what_it_forgot(void **state) {
 }
 
 static void a_leader_is_at_most_eight_instances_ahead_of_its_disk(void **state) {
-    struct step_cluster *c = dialogue(3, NULL);
+    struct step_cluster *c = dialogue(3, nullptr);
     step_propose(c, A, 1, "first");
     step_settle(c);
     c->node[A].stalled = true;
@@ -446,7 +446,7 @@ static void a_leader_is_at_most_eight_instances_ahead_of_its_disk(void **state) 
 }
 
 static void a_turn_is_one_message(void **state) {
-    struct step_cluster *c = dialogue(3, NULL);
+    struct step_cluster *c = dialogue(3, nullptr);
     step_propose(c, A, 1, "first");
     step_settle(c);
     struct step_node *n = &c->node[A];
@@ -480,7 +480,7 @@ static void ticks_after(struct step_cluster *c, uint8_t node, uint64_t ns) {
 
 static void a_proposal_is_repeated_only_when_it_is_known_to_be_lost(void **state) {
     const uint64_t timeout_ns = step_config().election_timeout_ns;
-    struct step_cluster *c = dialogue(3, NULL);
+    struct step_cluster *c = dialogue(3, nullptr);
     step_propose(c, A, 1, "first");
     step_settle(c);
     step_propose(c, A, 2, "slow");
@@ -491,7 +491,7 @@ static void a_proposal_is_repeated_only_when_it_is_known_to_be_lost(void **state
     }
     step_free(c);
 
-    c = dialogue(3, NULL);
+    c = dialogue(3, nullptr);
     step_propose(c, A, 1, "first");
     step_settle(c);
     step_propose(c, A, 2, "lost");
@@ -525,7 +525,7 @@ static bool proposes_pruned(struct step_cluster *c, uint8_t node, const char *co
 }
 
 static void commands_are_executed_while_conflicting_ones_keep_arriving(void **state) {
-    struct step_cluster *pruning = with_endless_conflicts(NULL);
+    struct step_cluster *pruning = with_endless_conflicts(nullptr);
     struct step_cluster *waiting = with_endless_conflicts(&(struct epaxos_rules){.never_prunes = true});
     assert_true(pruning->node[A].applied_count > 130);
     assert_true(waiting->node[A].applied_count < pruning->node[A].applied_count - 20);
@@ -539,7 +539,7 @@ static void commands_are_executed_while_conflicting_ones_keep_arriving(void **st
 /* Each of two leaders commits a command that depends on the other's, and both commits are lost. */
 static void lost_commits_are_fetched_before_any_recovery(void **state) {
     const struct epaxos_id first_of_b = {B, 1};
-    struct step_cluster *c = dialogue(3, NULL);
+    struct step_cluster *c = dialogue(3, nullptr);
     step_crash(c, C);
     step_propose(c, A, 1, "of A");
     step_propose(c, B, 2, "of B");
@@ -556,7 +556,7 @@ static void lost_commits_are_fetched_before_any_recovery(void **state) {
 
 /* B misses one PreAccept while it restarts, and must ignore the next one. No timer may be needed to repeat them. */
 static void a_restarted_replica_asks_for_the_proposals_that_it_missed(void **state) {
-    struct step_cluster *c = dialogue(3, NULL);
+    struct step_cluster *c = dialogue(3, nullptr);
     step_crash(c, C);
     step_propose(c, B, 1, "of B");
     step_settle(c);
@@ -622,7 +622,7 @@ static uint64_t proposes_for_a_while(struct step_cluster *c, uint64_t token, uin
 }
 
 static void the_rest_goes_on(uint8_t nodes, uint64_t seed) {
-    struct step_cluster *c = step_new(&epaxos_protocol, nodes, NULL, seed);
+    struct step_cluster *c = step_new(&epaxos_protocol, nodes, nullptr, seed);
     uint8_t dead = (uint8_t)(nodes - majority_of(nodes)), first = (uint8_t)prng_below(&c->prng, nodes);
     c->jitter_ns = 30 * NS_PER_MS;
     c->loss_ppm = 200000;
@@ -688,5 +688,5 @@ int main(void) {
         cmocka_unit_test(fast_quorums_are_as_small_as_recovery_bears),
         cmocka_unit_test(with_a_minority_dead_for_good_all_that_was_begun_ends),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

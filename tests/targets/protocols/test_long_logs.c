@@ -100,5 +100,5 @@ int main(void) {
         TEST(an_old_committed_entry_is_removed),          TEST(another_entry_is_committed_at_an_old_index),
         TEST(an_entry_differs_from_an_old_committed_one), TEST(an_entry_differs_from_an_old_lost_one),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

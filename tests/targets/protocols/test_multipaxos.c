@@ -14,7 +14,7 @@
 #include <cmocka.h>
 
 static struct step_cluster *cluster(uint8_t nodes, uint64_t seed) {
-    return step_new(&multipaxos_protocol, nodes, NULL, seed);
+    return step_new(&multipaxos_protocol, nodes, nullptr, seed);
 }
 
 /* A message as if that node had sent it. */
@@ -41,7 +41,7 @@ static void receive_accept(struct step_cluster *c, uint8_t to, uint8_t from, uin
 /* What that node said last to the other, taken out of the queue. */
 static struct multipaxos_message last_message(struct step_cluster *c, uint8_t from, uint8_t to) {
     static uint8_t memory[4096];
-    struct multipaxos_message m = {0};
+    struct multipaxos_message m = {};
     for (size_t i = c->messages_count; i-- > 0;) {
         const struct step_message *sent = &c->messages[i];
         if (sent->from != from || sent->to != to) continue;
@@ -382,5 +382,5 @@ int main(void) {
         cmocka_unit_test(elections_without_end_do_not_fill_the_log),
         cmocka_unit_test(replicas_agree_whatever_happens),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -257,7 +257,7 @@ static bool old_members_elect_with_a_wiped_node(const struct multipaxos_rules *r
 static void a_wiped_node_does_not_count_as_the_member_that_had_its_place(void **state) {
     struct multipaxos_rules broken = {.ignores_incarnations = true};
     assert_true(old_members_elect_with_a_wiped_node(&broken));
-    assert_false(old_members_elect_with_a_wiped_node(NULL));
+    assert_false(old_members_elect_with_a_wiped_node(nullptr));
 }
 
 static void a_lease_of_the_old_voters_ends_with_their_configuration(void **state) {
@@ -323,5 +323,5 @@ int main(void) {
         cmocka_unit_test(a_removed_leader_answers_its_waiting_requests),
         cmocka_unit_test(a_learner_that_does_not_catch_up_gets_no_vote),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

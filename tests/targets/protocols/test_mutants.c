@@ -116,7 +116,7 @@ static void mutants_are_seen_in_the_history_or_the_final_states(void **state) {
             bool settled;
             const char *why;
             hunt_run(h, &c, &settled);
-            assert_null(d.world->ops->violation(d.world, NULL));
+            assert_null(d.world->ops->violation(d.world, nullptr));
             found = driver_judge(&d, &why) == VERDICT_INVALID || !settled ? seed : 0;
             if (!settled) why = "the nodes do not agree in the end";
             if (found) print_message("%-28s seed %3ju: %s\n", h->mutant, found, why);
@@ -157,5 +157,5 @@ int main(void) {
         cmocka_unit_test(mutants_are_seen_in_the_history_or_the_final_states),
         cmocka_unit_test(correct_code_is_not_accused_where_mutants_are_caught),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -15,7 +15,7 @@
 #include <cmocka.h>
 
 static struct step_cluster *cluster(uint8_t nodes, uint64_t seed) {
-    return step_new(&paxos_protocol, nodes, NULL, seed);
+    return step_new(&paxos_protocol, nodes, nullptr, seed);
 }
 
 static void receive(struct step_cluster *c, uint8_t to, uint8_t from, const struct paxos_message *m) {
@@ -48,7 +48,7 @@ static void receive_accept(struct step_cluster *c, uint8_t to, uint8_t from, uin
 
 static struct paxos_message last_message(struct step_cluster *c, uint8_t from, uint8_t to) {
     static uint8_t memory[4096];
-    struct paxos_message m = {0};
+    struct paxos_message m = {};
     for (size_t i = c->messages_count; i-- > 0;) {
         const struct step_message *sent = &c->messages[i];
         if (sent->from != from || sent->to != to) continue;
@@ -419,5 +419,5 @@ int main(void) {
         cmocka_unit_test(compaction_rewrites_live_records_and_drops_the_rest),
         cmocka_unit_test(a_log_without_room_refuses_and_has_room_again),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -112,7 +112,7 @@ static struct cluster *cluster_new(const char *bug) {
                                     .snapshot_entries = PERIOD,
                                     .limits = {256, 1 << 20, CHUNK_BYTES, CHUNK_BYTES + 128, 16, 64}};
         sim_disk_init(&h->disk, &c->prng, on_sync, h);
-        h->replica = replica_new(&pbft_protocol, bug ? m : NULL, &h->config);
+        h->replica = replica_new(&pbft_protocol, bug ? m : nullptr, &h->config);
         boot(h);
     }
     return c;
@@ -241,7 +241,7 @@ static bool n2_also_hides_its_seals(struct cluster *c, uint8_t from, uint8_t to,
 }
 
 static bool n4_knows_truth(const char *bug, censor *lie) {
-    struct cluster *c = with_n4_behind(bug, NULL);
+    struct cluster *c = with_n4_behind(bug, nullptr);
     c->censor = lie;
     run(c, 2000);
     assert_true(is_served(c, (struct kv_op){KV_PAST, bytes_str("k"), {KV_COUNTER, 1}}, 1));
@@ -254,8 +254,8 @@ static bool n4_knows_truth(const char *bug, censor *lie) {
 }
 
 static void a_checkpoint_with_a_false_history_is_refused(void **state) {
-    assert_true(n4_knows_truth(NULL, n2_changes_history));
-    assert_true(n4_knows_truth(NULL, n2_also_hides_its_seals));
+    assert_true(n4_knows_truth(nullptr, n2_changes_history));
+    assert_true(n4_knows_truth(nullptr, n2_also_hides_its_seals));
     assert_false(n4_knows_truth("pbft/false-history", n2_changes_history));
 }
 
@@ -284,7 +284,7 @@ static bool n2_sends_chunks_slowly(struct cluster *c, uint8_t from, uint8_t to, 
 
 /* n2 does not vote, so the others need n4. */
 static bool serves_despite_source(const char *bug, censor *lie) {
-    struct cluster *c = with_n4_behind(bug, NULL);
+    struct cluster *c = with_n4_behind(bug, nullptr);
     c->censor = lie;
     bool served = is_served(c, write_of("v"), 50);
     cluster_free(c);
@@ -292,9 +292,9 @@ static bool serves_despite_source(const char *bug, censor *lie) {
 }
 
 static void a_source_cannot_drag_out_a_transfer(void **state) {
-    assert_true(serves_despite_source(NULL, n2_sends_empty_chunks));
-    assert_true(serves_despite_source(NULL, n2_sends_endless_chunks));
-    assert_true(serves_despite_source(NULL, n2_sends_chunks_slowly));
+    assert_true(serves_despite_source(nullptr, n2_sends_empty_chunks));
+    assert_true(serves_despite_source(nullptr, n2_sends_endless_chunks));
+    assert_true(serves_despite_source(nullptr, n2_sends_chunks_slowly));
     assert_false(serves_despite_source("pbft/endless-transfer", n2_sends_empty_chunks));
     assert_false(serves_despite_source("pbft/endless-transfer", n2_sends_chunks_slowly));
 }
@@ -307,7 +307,7 @@ static bool n2_pins_two_offers(struct cluster *c, uint8_t from, uint8_t to, stru
 }
 
 static void a_liar_cannot_keep_old_checkpoints_on_offer(void **state) {
-    struct cluster *c = with_n4_behind(NULL, n2_pins_two_offers);
+    struct cluster *c = with_n4_behind(nullptr, n2_pins_two_offers);
     assert_false(is_served(c, write_of("v"), 5)); /* the lie works for a while */
     assert_true(is_served(c, write_of("v"), 30));
     cluster_free(c);
@@ -332,7 +332,7 @@ static bool serves_after_future_reports(const char *bug) {
 }
 
 static void reports_for_a_far_view_do_not_displace_real_ones(void **state) {
-    assert_true(serves_after_future_reports(NULL));
+    assert_true(serves_after_future_reports(nullptr));
     assert_false(serves_after_future_reports("pbft/future-report"));
 }
 
@@ -347,7 +347,7 @@ static bool n4_withdraws_its_report(struct cluster *c, uint8_t from, uint8_t to,
 }
 
 static void a_report_cannot_be_withdrawn(void **state) {
-    struct cluster *c = cluster_new(NULL);
+    struct cluster *c = cluster_new(nullptr);
     c->censor = n4_withdraws_its_report;
     c->isolated = 1u << N1;
     run(c, 2 * TIMEOUT_MS);
@@ -373,7 +373,7 @@ static bool n4_also_misses_new_view(struct cluster *c, uint8_t from, uint8_t to,
 }
 
 static void assert_serves_after_one_checkpoint(censor *lie) {
-    struct cluster *c = cluster_new(NULL);
+    struct cluster *c = cluster_new(nullptr);
     write_many(c, PERIOD - 1);
     run(c, 10);
     c->censor = lie;
@@ -411,7 +411,7 @@ static bool serves_with_false_witness(const char *bug) {
 }
 
 static void a_false_witness_cannot_fill_the_queue(void **state) {
-    assert_true(serves_with_false_witness(NULL));
+    assert_true(serves_with_false_witness(nullptr));
     assert_false(serves_with_false_witness("pbft/full-queue"));
 }
 
@@ -421,7 +421,7 @@ static bool n1_ignores_relays(struct cluster *c, uint8_t from, uint8_t to, struc
 
 /* The queue goes round in half a second, long before a request has starved. */
 static void a_busy_primary_cannot_ignore_one_client(void **state) {
-    struct cluster *c = cluster_new(NULL);
+    struct cluster *c = cluster_new(nullptr);
     c->censor = n1_ignores_relays;
     c->watched = ++c->requests;
     for (uint32_t ms = 0; ms < 25 * TIMEOUT_MS && !is_answered(c); ms += 2) {
@@ -459,7 +459,7 @@ static bool ends_lease_for_primary_alone(const char *bug) {
 }
 
 static void the_primary_alone_cannot_end_a_lease(void **state) {
-    assert_false(ends_lease_for_primary_alone(NULL));
+    assert_false(ends_lease_for_primary_alone(nullptr));
     assert_true(ends_lease_for_primary_alone("pbft/unwitnessed-expiry"));
 }
 
@@ -474,14 +474,14 @@ static bool serves_after_backup_proposes(const char *bug) {
 }
 
 static void a_backup_cannot_propose(void **state) {
-    assert_true(serves_after_backup_proposes(NULL));
+    assert_true(serves_after_backup_proposes(nullptr));
     assert_false(serves_after_backup_proposes("pbft/backup-proposes"));
 }
 
 /* n3 has missed the NEW_VIEW, and hears from two replicas that view 2 has taken over the sequence number 1. */
 static bool votes_for_new_batch_below_top(const char *bug) {
     struct cluster *c = cluster_new(bug);
-    struct pbft_checkpoints none = {0};
+    struct pbft_checkpoints none = {};
     struct pbft_message status = {PBFT_STATUS, .view = 2, .status = {.active = true, .top = 1, .period = PERIOD}};
     status.data = bytes_of(&none, sizeof none);
     c->isolated = mask_of_first(NODES);
@@ -495,7 +495,7 @@ static bool votes_for_new_batch_below_top(const char *bug) {
 }
 
 static void a_primary_cannot_replace_a_batch_that_its_view_has_taken_over(void **state) {
-    assert_false(votes_for_new_batch_below_top(NULL));
+    assert_false(votes_for_new_batch_below_top(nullptr));
     assert_true(votes_for_new_batch_below_top("pbft/proposal-below-top"));
 }
 
@@ -530,7 +530,7 @@ static bool replaces_executed_batch(const char *bug) {
 }
 
 static void a_false_claim_cannot_replace_an_executed_batch(void **state) {
-    assert_false(replaces_executed_batch(NULL));
+    assert_false(replaces_executed_batch(nullptr));
     assert_true(replaces_executed_batch("pbft/same-view-conflict"));
 }
 
@@ -549,7 +549,7 @@ static bool serves_in_view_2(const char *bug) {
 }
 
 static void a_report_that_only_the_primary_has_is_not_used(void **state) {
-    assert_true(serves_in_view_2(NULL));
+    assert_true(serves_in_view_2(nullptr));
     assert_false(serves_in_view_2("pbft/unacknowledged-report"));
 }
 
@@ -559,7 +559,7 @@ static bool notes_holdings_of_n1(struct cluster *c, uint8_t from, uint8_t to, st
 }
 
 static void seals_survive_a_restart(void **state) {
-    struct cluster *c = cluster_new(NULL);
+    struct cluster *c = cluster_new(nullptr);
     struct pbft_holdings before;
     c->censor = notes_holdings_of_n1;
     write_many(c, 5 * PERIOD);
@@ -627,20 +627,20 @@ static uint64_t count_executed_copies(const char *bug, uint8_t liar, enum old_re
 
 static void a_backup_cannot_repeat_old_requests(void **state) {
     for (enum old_request which = 0; which < OLD_REQUESTS; which++)
-        assert_int_equal(count_executed_copies(NULL, N4, which), 0);
+        assert_int_equal(count_executed_copies(nullptr, N4, which), 0);
     assert_int_equal(count_executed_copies("pbft/old-openings", N4, OPENING), 1000);
 }
 
 static void a_primary_cannot_repeat_old_requests_or_renew_many_sessions(void **state) {
-    assert_int_equal(count_executed_copies(NULL, N1, OPENING), 0);
-    assert_int_equal(count_executed_copies(NULL, N1, WRITE_WITHOUT_SESSION), 0);
-    assert_int_equal(count_executed_copies(NULL, N1, WRITE_IN_SESSION), 512);
+    assert_int_equal(count_executed_copies(nullptr, N1, OPENING), 0);
+    assert_int_equal(count_executed_copies(nullptr, N1, WRITE_WITHOUT_SESSION), 0);
+    assert_int_equal(count_executed_copies(nullptr, N1, WRITE_IN_SESSION), 512);
     assert_int_equal(count_executed_copies("pbft/old-openings", N1, OPENING), 1000);
 }
 
 /* The sequence number 1 stays open, so the backups go on waiting for the opening. */
 static void a_primary_can_order_a_waiting_opening_only_once(void **state) {
-    struct cluster *c = cluster_new(NULL);
+    struct cluster *c = cluster_new(nullptr);
     c->isolated = 1u << N1;
     send_command(c, mask_of_first(NODES), 1, opening(1));
     post_copies(c, N1, (struct pbft_message){PBFT_PRE_PREPARE, .sequence = 2}, opening(1), 2);
@@ -653,7 +653,7 @@ static void a_primary_can_order_a_waiting_opening_only_once(void **state) {
 }
 
 static void an_opening_needs_to_reach_only_two_replicas(void **state) {
-    struct cluster *c = cluster_new(NULL);
+    struct cluster *c = cluster_new(nullptr);
     assert_int_equal(ask(c, 1u << N1 | 1u << N2, opening(1)).session, 1);
     assert_int_equal(ask(c, 1u << N2 | 1u << N3, opening(2)).session, 2);
     assert_int_equal(probe_of(c, N2).term, 1);
@@ -661,7 +661,7 @@ static void an_opening_needs_to_reach_only_two_replicas(void **state) {
 }
 
 static void openings_that_reach_one_replica_each_cost_one_view_change(void **state) {
-    struct cluster *c = cluster_new(NULL);
+    struct cluster *c = cluster_new(nullptr);
     for (uint8_t i = 0; i < NODES; i++) send_command(c, 1u << i, ++c->requests, opening(i));
     run(c, 20 * TIMEOUT_MS);
     assert_int_equal(probe_of(c, N2).term, 2);
@@ -674,7 +674,7 @@ static bool n1_proposes_nothing(struct cluster *c, uint8_t from, uint8_t to, str
 }
 
 static void a_primary_cannot_ignore_openings(void **state) {
-    struct cluster *c = cluster_new(NULL);
+    struct cluster *c = cluster_new(nullptr);
     c->censor = n1_proposes_nothing;
     c->watched = ++c->requests;
     send_command(c, mask_of_first(NODES), c->watched, opening(1));
@@ -686,7 +686,7 @@ static void a_primary_cannot_ignore_openings(void **state) {
 /* The lease has the stamp 1. Once it has ended, the messages of its witnesses reach the primary again. */
 static void the_end_of_a_lease_may_be_ordered_again(void **state) {
     struct kv_command end = {.ops_count = 1, .ops = {{KV_EXPIRE, bytes_str("l"), {KV_COUNTER, 1}}}};
-    struct cluster *c = cluster_new(NULL);
+    struct cluster *c = cluster_new(nullptr);
     assert_true(is_served(c, (struct kv_op){KV_GRANT, bytes_str("l"), {KV_COUNTER, 500}}, 1));
     post_copies(c, N1, (struct pbft_message){PBFT_PRE_PREPARE, .sequence = 3}, end, 1); /* too early */
     assert_int_equal(probe_of(c, N2).last_index, 1);
@@ -713,13 +713,13 @@ static bool records_all(struct cluster *c, uint8_t from, uint8_t to, struct pbft
 
 /* The past has checkpoints, a transfer and a view change. n1 repeats all its messages, and relays all its batches. */
 static void no_old_message_changes_the_state_or_the_view(void **state) {
-    struct cluster *c = with_n4_behind(NULL, records_all);
+    struct cluster *c = with_n4_behind(nullptr, records_all);
     assert_int_equal(ask(c, mask_of_first(NODES), opening(0)).session, 1);
     run(c, 2000);
     c->isolated = 1u << N1;
     assert_true(is_served(c, write_of("last"), 10));
     run(c, 100);
-    c->censor = NULL;
+    c->censor = nullptr;
 
     uint64_t hash = replica_state_hash(c->hosts[N2].replica);
     struct pbft_message m;
@@ -760,5 +760,5 @@ int main(void) {
         cmocka_unit_test(the_end_of_a_lease_may_be_ordered_again),
         cmocka_unit_test(no_old_message_changes_the_state_or_the_view),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -34,7 +34,7 @@ static uint64_t read_clock(void *ctx, uint8_t node) {
 }
 
 static void begin(const struct protocol *p) {
-    end(NULL);
+    end(nullptr);
     o = (struct observer){
         p, p->invariants->create(), .nodes = NODES, .founders = 07, .clock_ns = read_clock, .election_timeout_ns = 100};
     now_ns = 0;
@@ -216,7 +216,7 @@ static void paxos_needs_its_ballot_and_the_reported_value(void **state) {
     BREAKS("durable before accepted", send_wire(PAXOS(PAXOS_PROMISE, .success = true, .slot = 1, .ballot = 33,
                                                       .accepted = 16, .data = text("\2"))));
     struct entry other = slot_record(RECORD_ACCEPTED, 1, 16, 2);
-    restart(bytes_of(NULL, 0), &other, 1);
+    restart(bytes_of(nullptr, 0), &other, 1);
     assert_non_null(strstr(o.text, "another value"));
 }
 
@@ -276,7 +276,7 @@ static void epaxos_needs_the_state_of_the_instance(void **state) {
     BREAKS("durable before promised",
            send_wire(EPAXOS(EPAXOS_PREPARE_REPLY, .id = first, .ballot = 16, .accepted = 16, .status = EPAXOS_ACCEPTED,
                             .entry_kind = ENTRY_NOOP, .at.seq = 7)));
-    BREAKS("recovery", restart(bytes_of(NULL, 0), &(struct entry){.payload = instance_record(EPAXOS_NONE, 16)}, 1));
+    BREAKS("recovery", restart(bytes_of(nullptr, 0), &(struct entry){.payload = instance_record(EPAXOS_NONE, 16)}, 1));
 }
 
 static void epaxos_proposes_only_a_little_ahead_of_the_disk(void **state) {
@@ -413,14 +413,14 @@ static void answer_recovery(uint64_t view, struct vr_message answer) {
     append(N1, 1, 1);
     o.input = bytes_of(question, vr_message_encode(&recovery, question, sizeof question));
     send_wire(vr_message_encode(&answer, wire, sizeof wire));
-    o.input = (struct bytes){0};
+    o.input = (struct bytes){};
 }
 
 static void a_replica_without_a_disk_answers_from_its_memory(void **state) {
     const char *invariant = "answers match the state";
     const struct vr_message right = {VR_RECOVERY_RESPONSE, .view = 3, .vector = {NODES, {1, 2}}, .stamp = {1, 1}};
     struct vr_message short_log = right, old_vector = right, own_view = right;
-    short_log.stamp = (struct viewstamp){0};
+    short_log.stamp = (struct viewstamp){};
     old_vector.vector.starts[N2] = 1;
     own_view.view = 4;
     BREAKS("", answer_recovery(3, right));
@@ -449,7 +449,7 @@ static void append_for(const struct protocol *p, struct bytes message) {
     o.node[N1].last = 2;
     o.input = bytes_of(copy, message.size);
     append(N1, 3, 1);
-    o.input = (struct bytes){0};
+    o.input = (struct bytes){};
 }
 
 static void a_message_of_an_earlier_term_changes_no_log(void **state) {
@@ -491,7 +491,7 @@ static void a_recovered_replica_has_what_was_committed(void **state) {
         append(N2, 1, 2);
         vr_invariants.step(&o, N2, &(struct probe){.term = 2, .last_index = 1, .commit_index = 1});
 
-        restart(bytes_of(&meta, sizeof meta), NULL, 0);
+        restart(bytes_of(&meta, sizeof meta), nullptr, 0);
         receive(N1, N2, VR(VR_RECOVERY_RESPONSE, .view = 2));
         receive(N1, N3, VR(VR_RECOVERY_RESPONSE, .view = 2));
         if (last) append(N1, 1, 2);
@@ -607,5 +607,5 @@ int main(void) {
         cmocka_unit_test(a_proposal_follows_from_the_promises_of_a_quorum),
         cmocka_unit_test(an_epaxos_recovery_keeps_the_rules_of_paxos),
     };
-    return cmocka_run_group_tests(tests, NULL, end);
+    return cmocka_run_group_tests(tests, nullptr, end);
 }

@@ -79,7 +79,7 @@ static struct step_cluster *cluster_with(uint8_t nodes, enum read_mode how, cons
 }
 
 static void a_vote_leaves_when_it_is_durable(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     const char *said = receive(c, N1, N2, vote_request(1, 0, 0));
     assert_string_equal(said, "meta term 1@1; follower of 1; meta term 1 vote n2@2; n2: vote term=1 yes^2");
     assert_int_equal(step_in_flight(c, N1, N2), 0);
@@ -91,7 +91,7 @@ static void a_vote_leaves_when_it_is_durable(void **state) {
 }
 
 static void a_replica_has_one_vote_a_term(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     step_stall_disks(c, false);
     receive(c, N1, N2, vote_request(1, 0, 0));
     assert_string_equal(receive(c, N1, N3, vote_request(1, 0, 0)), "n3: vote term=1 no");
@@ -104,7 +104,7 @@ static void a_replica_has_one_vote_a_term(void **state) {
 }
 
 static void a_durable_vote_survives_a_restart_and_a_role_does_not(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     receive(c, N1, N2, vote_request(1, 0, 0));
     step_restart(c, N1); /* before the sync: nobody has seen the vote */
     assert_int_equal(step_probe(c, N1).term, 0);
@@ -131,7 +131,7 @@ static void a_durable_vote_survives_a_restart_and_a_role_does_not(void **state) 
 
 /* R3: akka-raft#56 */
 static void stepping_down_within_a_term_keeps_the_vote(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     step_stall_disks(c, false);
     time_out(c, N1);
     receive(c, N1, N2, (struct raft_message){.kind = RAFT_VOTE_REPLY, .pre_vote = true, .term = 1, .success = true});
@@ -145,7 +145,7 @@ static void stepping_down_within_a_term_keeps_the_vote(void **state) {
 }
 
 static void votes_go_to_logs_that_are_up_to_date(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     step_stall_disks(c, false);
     has_log(c, N1, (uint64_t[]){2, 4}, 2, 5); /* ends at 10/4 */
     assert_string_equal(receive(c, N1, N2, pre_vote_request(5, 9, 4)), "n2: pre-vote term=4 no");
@@ -158,7 +158,7 @@ static void votes_go_to_logs_that_are_up_to_date(void **state) {
 }
 
 static void a_candidate_counts_itself_when_durable_and_others_once(void **state) {
-    struct step_cluster *c = raft_cluster(5, NULL);
+    struct step_cluster *c = raft_cluster(5, nullptr);
     struct raft_message yes = {.kind = RAFT_VOTE_REPLY, .pre_vote = true, .term = 1, .success = true};
     time_out(c, N1);
     assert_string_equal(receive(c, N1, N2, yes), "");
@@ -174,7 +174,7 @@ static void a_candidate_counts_itself_when_durable_and_others_once(void **state)
 }
 
 static void a_failed_pre_vote_raises_no_term(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     for (uint32_t i = 0; i < 20; i++) {
         const char *said = time_out(c, N1);
         assert_null(strstr(said, "meta"));
@@ -184,7 +184,7 @@ static void a_failed_pre_vote_raises_no_term(void **state) {
 }
 
 static void a_replica_that_returns_does_not_disturb_its_leader(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     elect(c, N1);
     step_isolate(c, N3, true);
     for (uint32_t i = 0; i < 20; i++) {
@@ -202,7 +202,7 @@ static void a_replica_that_returns_does_not_disturb_its_leader(void **state) {
 }
 
 static void a_replica_that_hears_a_leader_refuses_candidates(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     elect(c, N1);
     step_drop(c, N2, N1);
     assert_string_equal(receive(c, N2, N3, pre_vote_request(2, 9, 1)), "n3: pre-vote term=1 no");
@@ -218,7 +218,7 @@ static void a_replica_that_hears_a_leader_refuses_candidates(void **state) {
 
 /* R25: hashicorp#606 */
 static void a_leader_that_stepped_down_may_be_elected_at_once(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     elect(c, N1);
     assert_string_equal(receive(c, N2, N1, pre_vote_request(2, 9, 1)), "n1: pre-vote term=2 yes");
     assert_non_null(strstr(receive(c, N2, N1, vote_request(2, 9, 1)), "vote term=2 yes"));
@@ -227,7 +227,7 @@ static void a_leader_that_stepped_down_may_be_elected_at_once(void **state) {
 
 /* Its lease may still run: a crash must not make a promise shorter. */
 static void a_restarted_replica_is_as_sticky_as_before(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     elect(c, N1);
     step_restart(c, N2);
     step_advance(c, N2, ELECTION - 1);
@@ -237,7 +237,7 @@ static void a_restarted_replica_is_as_sticky_as_before(void **state) {
 }
 
 static void a_leader_without_a_quorum_steps_down(void **state) {
-    struct step_cluster *c = raft_cluster(5, NULL);
+    struct step_cluster *c = raft_cluster(5, nullptr);
     elect(c, N1);
     for (uint8_t i = N3; i <= N5; i++) c->cut[i] |= 1u << N1; /* it is heard, and hears only one */
     step_read(c, N1, 7);
@@ -252,7 +252,7 @@ static void a_leader_without_a_quorum_steps_down(void **state) {
 }
 
 static void a_leader_with_a_bare_quorum_stays(void **state) {
-    struct step_cluster *c = raft_cluster(5, NULL);
+    struct step_cluster *c = raft_cluster(5, nullptr);
     elect(c, N1);
     step_isolate(c, N4, true);
     step_isolate(c, N5, true);
@@ -265,7 +265,7 @@ static void a_leader_with_a_bare_quorum_stays(void **state) {
 }
 
 static void entries_are_acknowledged_when_they_are_durable(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     assert_string_equal(
         receive(c, N1, N2, append_request(1, 0, 0, "11", 0)),
         "meta term 1@1; follower of 1; append 1/1@2; append 2/1@3; n2: append term=1 index=2 round=1 yes^3");
@@ -284,7 +284,7 @@ static void entries_are_acknowledged_when_they_are_durable(void **state) {
 static void a_stale_append_truncates_nothing(void **state) {
     for (int mutant = 0; mutant < 2; mutant++) {
         struct step_cluster *c =
-            cluster_with(3, READ_INDEX, mutant ? mutant_find("raft/truncate-always")->rules : NULL);
+            cluster_with(3, READ_INDEX, mutant ? mutant_find("raft/truncate-always")->rules : nullptr);
         step_stall_disks(c, false);
         receive(c, N1, N2, append_request(1, 0, 0, "1111", 0));
         const char *said = receive(c, N1, N2, append_request(1, 0, 0, "11", 0)); /* an earlier one, overtaken */
@@ -298,7 +298,7 @@ static void a_stale_append_truncates_nothing(void **state) {
 }
 
 static void a_conflict_cuts_the_log_at_the_conflict(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     step_stall_disks(c, false);
     receive(c, N1, N2, append_request(1, 0, 0, "1111", 1));
     assert_string_equal(receive(c, N1, N3, append_request(2, 1, 1, "122", 0)),
@@ -310,7 +310,7 @@ static void a_conflict_cuts_the_log_at_the_conflict(void **state) {
 }
 
 static void what_is_committed_is_never_cut(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     step_stall_disks(c, false);
     receive(c, N1, N2, append_request(1, 0, 0, "111", 2));
     const char *said = receive(c, N1, N3, append_request(2, 1, 1, "2", 0)); /* no correct leader sends this */
@@ -321,7 +321,7 @@ static void what_is_committed_is_never_cut(void **state) {
 
 /* A client whose entry is cut must learn that it is unknown: another replica may have it, and commit it. */
 static void a_request_whose_entry_is_cut_ends_unknown(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     elect(c, N1);
     step_isolate(c, N1, true);
     step_propose(c, N1, 77, "x");
@@ -338,7 +338,7 @@ static void a_request_whose_entry_is_cut_ends_unknown(void **state) {
 static void a_follower_commits_what_matched_and_no_more(void **state) {
     for (int mutant = 0; mutant < 2; mutant++) {
         struct step_cluster *c =
-            cluster_with(3, READ_INDEX, mutant ? mutant_find("raft/commit-past-match")->rules : NULL);
+            cluster_with(3, READ_INDEX, mutant ? mutant_find("raft/commit-past-match")->rules : nullptr);
         step_stall_disks(c, false);
         receive(c, N1, N2, append_request(1, 0, 0, "1111", 1));
         assert_int_equal(commit_of(c, N1), 1);
@@ -349,7 +349,7 @@ static void a_follower_commits_what_matched_and_no_more(void **state) {
 }
 
 static void appends_are_sent_without_waiting_for_answers(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     elect(c, N1);
     step_isolate(c, N3, true);
     uint32_t limit = c->node[N1].config.limits.inflight_max;
@@ -369,7 +369,7 @@ static void appends_are_sent_without_waiting_for_answers(void **state) {
 }
 
 static void lost_appends_are_found_by_the_next_heartbeat(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     elect(c, N1);
     step_isolate(c, N3, true);
     for (uint32_t i = 0; i < 12; i++) step_propose(c, N1, i + 1, "x");
@@ -381,7 +381,7 @@ static void lost_appends_are_found_by_the_next_heartbeat(void **state) {
 }
 
 static void a_log_that_differs_for_500_entries_is_repaired_in_a_round_trip_per_term(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     has_log(c, N1, (uint64_t[]){1, 3, 5, 7, 9, 11}, 6, 100);
     has_log(c, N2, (uint64_t[]){1, 2, 4, 6, 8, 10}, 6, 100);
     has_log(c, N3, (uint64_t[]){1, 3, 5, 7, 9, 11}, 6, 100);
@@ -417,7 +417,7 @@ static void entries_of_an_earlier_term_are_not_committed_by_counting(void **stat
     for (int mutant = 0; mutant < 2; mutant++) {
         struct config config = raft_config();
         config.limits.message_bytes_max = 300;
-        config.rules = mutant ? mutant_find("raft/commit-old-term")->rules : NULL;
+        config.rules = mutant ? mutant_find("raft/commit-old-term")->rules : nullptr;
         struct step_cluster *c = raft_cluster(5, &config);
         elect(c, N1);
         for (uint8_t i = N3; i <= N5; i++) c->cut[N1] |= 1u << i;
@@ -470,7 +470,7 @@ static void entries_of_an_earlier_term_are_not_committed_by_counting(void **stat
 }
 
 static void a_leader_counts_its_own_disk_like_any_other(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     elect(c, N1);
     step_isolate(c, N3, true);
     step_propose(c, N1, 1, "x");
@@ -483,7 +483,7 @@ static void a_leader_counts_its_own_disk_like_any_other(void **state) {
 }
 
 static void answers_that_no_leader_caused_change_nothing(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     elect(c, N1);
     receive(c, N1, N2, acknowledge(1, 999, 1));
     receive(c, N1, N2, acknowledge(1, 1, 1u << 20));
@@ -499,7 +499,7 @@ static void answers_that_no_leader_caused_change_nothing(void **state) {
 static void a_read_waits_for_an_entry_of_the_leaders_term(void **state) {
     for (int mutant = 0; mutant < 2; mutant++) {
         struct step_cluster *c =
-            cluster_with(3, READ_INDEX, mutant ? mutant_find("raft/read-before-own-commit")->rules : NULL);
+            cluster_with(3, READ_INDEX, mutant ? mutant_find("raft/read-before-own-commit")->rules : nullptr);
         elect(c, N1);
         step_propose(c, N1, 1, "x");
         step_settle(c); /* n2 has the entry, and does not know that it is committed */
@@ -519,7 +519,7 @@ static void a_read_waits_for_an_entry_of_the_leaders_term(void **state) {
 
 /* R21: thesis 6.4 */
 static void a_read_waits_for_a_quorum_that_was_asked_after_it(void **state) {
-    struct step_cluster *c = raft_cluster(5, NULL);
+    struct step_cluster *c = raft_cluster(5, nullptr);
     elect(c, N1);
     heartbeat(c, N1); /* round 2 is under way: it proves nothing for what is asked now */
     assert_string_equal(step_read(c, N1, 7), "");
@@ -538,7 +538,7 @@ static void a_read_waits_for_a_quorum_that_was_asked_after_it(void **state) {
 }
 
 static void many_reads_share_a_round(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     elect(c, N1);
     uint64_t before = c->delivered[RAFT_APPEND_REQUEST];
     for (uint64_t token = 1; token <= 50; token++) step_read(c, N1, token);
@@ -549,7 +549,7 @@ static void many_reads_share_a_round(void **state) {
 }
 
 static void a_full_read_queue_says_busy(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     elect(c, N1);
     for (uint64_t token = 1; token <= 64; token++) step_read(c, N1, token);
     assert_string_equal(step_read(c, N1, 65), "refuse 65 busy n1");
@@ -560,7 +560,7 @@ static void a_full_read_queue_says_busy(void **state) {
 }
 
 static void local_reads_ask_nobody(void **state) {
-    struct step_cluster *c = cluster_with(3, READ_LOCAL, NULL);
+    struct step_cluster *c = cluster_with(3, READ_LOCAL, nullptr);
     elect(c, N1);
     assert_string_equal(step_read(c, N2, 7), "read 7 at 0"); /* stale, by choice */
     step_free(c);
@@ -569,7 +569,8 @@ static void local_reads_ask_nobody(void **state) {
 /* R22: tikv#964. 300 ms less 10 % for the drift between clocks, from the sending of the round. */
 static void a_lease_counts_from_the_asking_and_allows_for_drift(void **state) {
     for (int mutant = 0; mutant < 2; mutant++) {
-        struct step_cluster *c = cluster_with(3, READ_LEASE, mutant ? mutant_find("raft/lease-from-ack")->rules : NULL);
+        struct step_cluster *c =
+            cluster_with(3, READ_LEASE, mutant ? mutant_find("raft/lease-from-ack")->rules : nullptr);
         elect(c, N1);
         run_heartbeats(c, N1, 1);
         assert_string_equal(step_read(c, N1, 1), "read 1 at 1");
@@ -592,7 +593,7 @@ static void a_lease_counts_from_the_asking_and_allows_for_drift(void **state) {
 }
 
 static void a_lease_read_still_waits_for_an_entry_of_the_term(void **state) {
-    struct step_cluster *c = cluster_with(3, READ_LEASE, NULL);
+    struct step_cluster *c = cluster_with(3, READ_LEASE, nullptr);
     elect_without_appends(c, N1);
     heartbeat(c, N1);
     for (uint8_t i = N2; i <= N3; i++) {
@@ -606,7 +607,7 @@ static void a_lease_read_still_waits_for_an_entry_of_the_term(void **state) {
 }
 
 static void leadership_goes_over_at_once_and_against_stickiness(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     elect(c, N1);
     assert_string_equal(step_transfer(c, N1, N3), "n3: timeout-now term=1");
     assert_string_equal(step_propose(c, N1, 1, "x"), "refuse 1 busy n1");
@@ -618,7 +619,7 @@ static void leadership_goes_over_at_once_and_against_stickiness(void **state) {
 }
 
 static void a_transfer_waits_until_the_target_has_the_log(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     elect(c, N1);
     step_isolate(c, N3, true);
     for (uint64_t token = 1; token <= 5; token++) step_propose(c, N1, token, "x");
@@ -632,7 +633,7 @@ static void a_transfer_waits_until_the_target_has_the_log(void **state) {
 }
 
 static void a_failed_transfer_ends_after_an_election_timeout(void **state) {
-    struct step_cluster *c = cluster_with(3, READ_LEASE, NULL);
+    struct step_cluster *c = cluster_with(3, READ_LEASE, nullptr);
     elect(c, N1);
     step_isolate(c, N3, true);
     step_transfer(c, N1, N3);
@@ -650,7 +651,7 @@ static void a_failed_transfer_ends_after_an_election_timeout(void **state) {
 }
 
 static void a_transfer_without_a_target_picks_the_longest_log(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     elect(c, N1);
     step_isolate(c, N2, true);
     step_propose(c, N1, 1, "x");
@@ -719,5 +720,5 @@ int main(void) {
         cmocka_unit_test(a_transfer_without_a_target_picks_the_longest_log),
         cmocka_unit_test(a_cluster_of_one_leads_itself),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

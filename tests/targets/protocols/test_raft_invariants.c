@@ -55,7 +55,7 @@ static int set_up(void **state) {
     o = (struct observer){.state = raft_invariants.create(), .nodes = 5, .founders = 07, .members = &founders};
     raft_invariants.reset(&o);
     win(N1, 1, 03);
-    append(07, 1, NULL);
+    append(07, 1, nullptr);
     end_step(1, 0);
     return o.broken[0];
 }
@@ -149,5 +149,5 @@ int main(void) {
         TEST(a_wiped_node_keeps_its_id),
         TEST(a_stranger_deposes_the_leader),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

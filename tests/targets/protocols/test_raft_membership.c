@@ -16,7 +16,7 @@ static struct config config_of(uint32_t founders, const char *mutant) {
     config.founders.voters = mask_of_first(founders);
     const struct mutant *m = raft_mutants;
     while (mutant && strcmp(m->id, mutant) != 0) m++;
-    config.rules = mutant ? m->rules : NULL;
+    config.rules = mutant ? m->rules : nullptr;
     return config;
 }
 
@@ -81,7 +81,7 @@ static void write_many(struct step_cluster *c, uint8_t leader) {
 }
 
 static void a_new_node_learns_from_a_snapshot_and_then_votes(void **state) {
-    struct config config = config_of(3, NULL);
+    struct config config = config_of(3, nullptr);
     config.snapshot_entries = 8;
     struct step_cluster *c = led_by_n1(config);
     write_many(c, N1);
@@ -100,7 +100,7 @@ static void a_new_node_learns_from_a_snapshot_and_then_votes(void **state) {
 }
 
 static void a_learner_that_does_not_catch_up_is_given_up(void **state) {
-    struct step_cluster *c = led_by_n1(config_of(3, NULL));
+    struct step_cluster *c = led_by_n1(config_of(3, nullptr));
     step_enlist(c, N4);
     step_isolate(c, N4, true);
     ask(c, N1, CHANGE, BIT(N4), 0, 0);
@@ -117,7 +117,7 @@ static void a_learner_that_does_not_catch_up_is_given_up(void **state) {
 }
 
 static void every_request_is_answered(void **state) {
-    struct step_cluster *c = led_by_n1(config_of(3, NULL));
+    struct step_cluster *c = led_by_n1(config_of(3, nullptr));
     assert_string_equal(ask(c, N2, 1, 0, 0, BIT(N3)), "refuse 1 not leader n1");
     assert_string_equal(ask(c, N1, 2, 0, 0, BIT(N1) | BIT(N2) | BIT(N3)), "refuse 2 refused n1");
     assert_string_equal(ask(c, N1, 3, BIT(N6), 0, 0), "refuse 3 refused n1");
@@ -131,7 +131,7 @@ static void every_request_is_answered(void **state) {
 }
 
 static void a_leader_that_removes_itself_answers_its_clients_and_hands_over(void **state) {
-    struct step_cluster *c = led_by_n1(config_of(3, NULL));
+    struct step_cluster *c = led_by_n1(config_of(3, nullptr));
     ask(c, N1, CHANGE, 0, 0, BIT(N1));
     step_deliver(c, N1, N2);
     step_sync_all(c);
@@ -148,7 +148,7 @@ static void a_leader_that_removes_itself_answers_its_clients_and_hands_over(void
 }
 
 static void a_removed_node_learns_of_it_and_raises_no_term(void **state) {
-    struct step_cluster *c = led_by_n1(config_of(4, NULL));
+    struct step_cluster *c = led_by_n1(config_of(4, nullptr));
     step_isolate(c, N3, true);
     ask(c, N1, CHANGE, 0, 0, BIT(N4));
     run_ms(c, 100);
@@ -168,7 +168,7 @@ static void a_removed_node_learns_of_it_and_raises_no_term(void **state) {
 }
 
 static void a_single_voter_reads_at_once_and_can_be_replaced(void **state) {
-    struct step_cluster *c = led_by_n1(config_of(2, NULL));
+    struct step_cluster *c = led_by_n1(config_of(2, nullptr));
     ask(c, N1, CHANGE, 0, BIT(N2), 0);
     step_settle(c);
     assert_non_null(strstr(step_read(c, N1, 1), "read 1 at 2"));
@@ -180,7 +180,7 @@ static void a_single_voter_reads_at_once_and_can_be_replaced(void **state) {
 }
 
 static void a_malformed_configuration_is_refused(void **state) {
-    struct step_cluster *c = led_by_n1(config_of(3, NULL));
+    struct step_cluster *c = led_by_n1(config_of(3, nullptr));
     uint8_t data[32];
     struct writer w = {.data = data, .capacity = sizeof data};
     write_u64(&w, 1);
@@ -341,7 +341,7 @@ static const struct {
 
 static void each_story_ends_well_only_without_its_bug(void **state) {
     for (size_t i = 0; i < sizeof stories / sizeof *stories; i++) {
-        if (!stories[i].ends_well(NULL)) fail_msg("%s: ends badly", stories[i].name);
+        if (!stories[i].ends_well(nullptr)) fail_msg("%s: ends badly", stories[i].name);
         if (stories[i].ends_well(stories[i].mutant))
             fail_msg("%s: ends well with %s", stories[i].name, stories[i].mutant);
     }
@@ -358,5 +358,5 @@ int main(void) {
         cmocka_unit_test(a_malformed_configuration_is_refused),
         cmocka_unit_test(each_story_ends_well_only_without_its_bug),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

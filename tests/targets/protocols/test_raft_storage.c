@@ -267,7 +267,7 @@ static void a_command_that_is_too_large_is_refused(void **state) {
     char large[258];
     memset(large, 'x', sizeof large - 1);
     large[257] = 0;
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     elect(c, N1);
     assert_string_equal(step_propose(c, N1, 1, large), "refuse 1 busy n1");
     assert_null(strstr(step_propose(c, N1, 2, large + 1), "busy"));
@@ -500,7 +500,7 @@ static void an_older_snapshot_never_replaces_a_newer_log(void **state) {
 }
 
 static void a_snapshot_within_the_log_keeps_what_follows_it(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     elect(c, N1);
     step_isolate(c, N3, true);
     for (uint64_t token = 1; token <= 6; token++) step_propose(c, N1, token, "x");
@@ -519,7 +519,7 @@ static void a_snapshot_within_the_log_keeps_what_follows_it(void **state) {
 }
 
 static void a_snapshot_beside_the_log_replaces_it(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     elect(c, N1);
     step_isolate(c, N1, true);
     for (uint64_t token = 1; token <= 6; token++) step_propose(c, N1, token, "x");
@@ -546,7 +546,7 @@ static void a_snapshot_beside_the_log_replaces_it(void **state) {
 }
 
 static void nobody_stands_for_election_while_it_installs(void **state) {
-    struct step_cluster *c = raft_cluster(3, NULL);
+    struct step_cluster *c = raft_cluster(3, nullptr);
     receive(c, N1, N2, snapshot_of(2, 4, 2));
     for (uint32_t i = 0; i < 5; i++) assert_string_equal(time_out(c, N1), "");
     assert_int_equal(step_probe(c, N1).role, ROLE_FOLLOWER);
@@ -674,5 +674,5 @@ int main(void) {
         cmocka_unit_test(a_log_that_differs_at_the_leaders_base_is_repaired_by_a_snapshot),
         cmocka_unit_test(replicas_agree_whatever_is_lost_doubled_or_restarted),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -38,7 +38,7 @@ static void preaccept(uint8_t node, struct epaxos_id id) {
 
 static int begin(void **state) {
     static uint8_t encoded[64];
-    command = bytes_of(encoded, kv_command_encode(&(struct kv_command){0}, encoded, sizeof encoded));
+    command = bytes_of(encoded, kv_command_encode(&(struct kv_command){}, encoded, sizeof encoded));
     o.broken[0] = 0;
     seen = recoveries_new();
     recoveries_reset(seen);
@@ -53,7 +53,7 @@ static int end(void **state) {
 }
 
 static void restart(uint8_t node) {
-    recoveries_observe_boot(seen, &o, node, &(struct durable){0});
+    recoveries_observe_boot(seen, &o, node, &(struct durable){});
 }
 
 static void an_answer_to_prepare_is_the_recorded_preaccept(void **state) {
@@ -97,7 +97,7 @@ static void ask_for_conflicts(uint8_t node, struct epaxos_id id) {
     struct epaxos_message m = {EPAXOS_TRY_PREACCEPT, .id = id, .ballot = BALLOT, .data = command};
     o.input = bytes_of(wire, epaxos_message_encode(&m, NODES, wire, sizeof wire));
     recoveries_observe_input(seen, &o, node);
-    o.input = (struct bytes){0};
+    o.input = (struct bytes){};
 }
 
 static void a_conflict_is_reported_as_it_is_held(void **state) {
@@ -224,5 +224,5 @@ int main(void) {
         TEST(an_old_proposal_does_not_replace_committed_dependencies),
         TEST(a_question_before_a_restart_does_not_excuse_an_answer_after_it),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -119,5 +119,5 @@ int main(void) {
         cmocka_unit_test_teardown(paxos_another_value_is_not_a_copy_of_a_record, end),
         cmocka_unit_test_teardown(pbft_the_report_after_a_restart_is_not_a_copy, end),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -61,7 +61,7 @@ static void finish(struct step_cluster *c) {
 }
 
 static void a_backup_acknowledges_what_is_on_its_disk(void **state) {
-    struct step_cluster *c = cluster(3, VR_DISK_LOG, NULL);
+    struct step_cluster *c = cluster(3, VR_DISK_LOG, nullptr);
     step_stall_disks(c, true);
     step_propose(c, N1, 7, "x");
     exchange(c, N1, N2);
@@ -75,7 +75,7 @@ static void a_backup_acknowledges_what_is_on_its_disk(void **state) {
 }
 
 static void a_replica_that_is_cut_off_disturbs_nobody(void **state) {
-    struct step_cluster *c = cluster(3, VR_DISK_LOG, NULL);
+    struct step_cluster *c = cluster(3, VR_DISK_LOG, nullptr);
     c->cut[N1] = 1u << N2;
     step_run(c, 10 * TIMEOUT_NS);
     for (uint8_t node = N1; node <= N3; node++) assert_int_equal(step_probe(c, node).term, 1);
@@ -84,7 +84,7 @@ static void a_replica_that_is_cut_off_disturbs_nobody(void **state) {
 }
 
 static void a_backup_is_loyal_while_a_lease_may_run_even_after_a_restart(void **state) {
-    struct step_cluster *c = cluster(3, VR_DISK_LOG, NULL);
+    struct step_cluster *c = cluster(3, VR_DISK_LOG, nullptr);
     struct vr_message call = {.kind = VR_START_VIEW_CHANGE, .view = 2};
     assert_string_equal(receive(c, N3, N2, call), "");
     step_restart(c, N3);
@@ -95,7 +95,7 @@ static void a_backup_is_loyal_while_a_lease_may_run_even_after_a_restart(void **
 }
 
 static void primaries_that_are_down_cost_no_further_timeout(void **state) {
-    struct step_cluster *c = cluster(7, VR_DISK_LOG, NULL);
+    struct step_cluster *c = cluster(7, VR_DISK_LOG, nullptr);
     for (uint8_t node = N1; node <= N3; node++) step_crash(c, node);
     step_run(c, 3 * TIMEOUT_NS);
     assert_int_equal(step_probe(c, N4).role, ROLE_LEADER);
@@ -104,7 +104,7 @@ static void primaries_that_are_down_cost_no_further_timeout(void **state) {
 }
 
 static void a_primary_hands_over_to_the_replica_that_was_named(void **state) {
-    struct step_cluster *c = cluster(5, VR_DISK_LOG, NULL);
+    struct step_cluster *c = cluster(5, VR_DISK_LOG, nullptr);
     step_transfer(c, N1, N4);
     step_run(c, 10 * NS_PER_MS);
     assert_int_equal(step_leader(c), N4);
@@ -113,7 +113,7 @@ static void a_primary_hands_over_to_the_replica_that_was_named(void **state) {
 
 static void a_new_primary_fetches_the_log_or_a_snapshot(void **state) {
     for (uint32_t missed = 5; missed <= 125; missed += 120) {
-        struct step_cluster *c = cluster(3, VR_DISK_LOG, NULL);
+        struct step_cluster *c = cluster(3, VR_DISK_LOG, nullptr);
         c->snapshot_bytes = 5000;
         step_isolate(c, N2, true);
         propose_many(c, N1, 1, missed);
@@ -143,12 +143,12 @@ static uint64_t log_after_interrupted_state_transfer(const char *bug) {
 }
 
 static void state_transfer_keeps_the_log(void **state) {
-    assert_int_equal(log_after_interrupted_state_transfer(NULL), 2);
+    assert_int_equal(log_after_interrupted_state_transfer(nullptr), 2);
     assert_int_equal(log_after_interrupted_state_transfer("vr/state-transfer-truncates"), 1);
 }
 
 static void a_recovering_replica_takes_no_part_until_it_has_the_log(void **state) {
-    struct step_cluster *c = cluster(3, VR_DISK_NONE, NULL);
+    struct step_cluster *c = cluster(3, VR_DISK_NONE, nullptr);
     propose_many(c, N1, 1, 10);
     assert_int_equal(c->node[N2].entries_count, 0);
     step_crash(c, N1);
@@ -158,7 +158,7 @@ static void a_recovering_replica_takes_no_part_until_it_has_the_log(void **state
     assert_int_equal(step_leader(c), NODE_NONE);
     step_free(c);
 
-    c = cluster(3, VR_DISK_NONE, NULL);
+    c = cluster(3, VR_DISK_NONE, nullptr);
     propose_many(c, N1, 1, 10);
     step_restart(c, N1); /* the others must change the view first */
     step_run(c, 4 * TIMEOUT_NS);
@@ -195,13 +195,13 @@ static bool starts_view_with_forgotten_report(const char *bug) {
 }
 
 static void a_forgotten_report_does_not_count(void **state) {
-    assert_false(starts_view_with_forgotten_report(NULL));
+    assert_false(starts_view_with_forgotten_report(nullptr));
     assert_true(starts_view_with_forgotten_report("vr/no-crash-vector"));
 }
 
 static void data_of_the_other_setting_is_refused(void **state) {
     for (uint8_t disk = VR_DISK_LOG; disk <= VR_DISK_NONE; disk++) {
-        struct step_cluster *c = cluster(3, disk, NULL);
+        struct step_cluster *c = cluster(3, disk, nullptr);
         c->node[N2].config.settings[VR_SETTING_DISK] = !disk;
         step_restart(c, N2);
         assert_non_null(strstr(c->node[N2].fatal, "setting disk"));
@@ -219,7 +219,7 @@ static void impossible_messages_are_refused(void **state) {
         {.kind = VR_PREPARE_OK, .view = 1, .op = UINT64_MAX},
         {.kind = VR_RECOVERY_RESPONSE + 1, .view = 1},
     };
-    struct step_cluster *c = cluster(3, VR_DISK_LOG, NULL);
+    struct step_cluster *c = cluster(3, VR_DISK_LOG, nullptr);
     for (size_t i = 0; i < sizeof messages / sizeof *messages; i++) {
         assert_string_equal(receive(c, N2, N3, messages[i]), "");
         assert_int_equal(c->node[N2].fx.refused_messages, i + 1);
@@ -237,7 +237,7 @@ static void the_frame_of_a_message_is_within_its_limit(void **state) {
 
 static void clusters_of_any_size_agree_after_a_storm(void **state) {
     for (uint8_t nodes = 1; nodes <= STEP_NODES_MAX; nodes++) {
-        struct step_cluster *c = step_new(&vr_protocol, nodes, NULL, nodes);
+        struct step_cluster *c = step_new(&vr_protocol, nodes, nullptr, nodes);
         c->compares_logs = true;
         assert_true(step_storm(c, 400) > 0);
         finish(c);
@@ -260,5 +260,5 @@ int main(void) {
         cmocka_unit_test(the_frame_of_a_message_is_within_its_limit),
         cmocka_unit_test(clusters_of_any_size_agree_after_a_storm),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

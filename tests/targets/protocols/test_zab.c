@@ -113,7 +113,7 @@ static void a_follower_behind_the_log_gets_a_snapshot(void **state) {
 }
 
 static void an_epoch_is_promised_to_one_leader_even_across_a_restart(void **state) {
-    struct step_cluster *c = step_new(&zab_protocol, 3, NULL, 1);
+    struct step_cluster *c = step_new(&zab_protocol, 3, nullptr, 1);
     struct zab_message epoch = {ZAB_NEWEPOCH, .epoch = 4};
     expect_text(receive(c, 0, 1, epoch), "n2: ackepoch epoch=4 current=0 zxid=0.0 promised^1");
     step_sync_all(c);
@@ -127,7 +127,7 @@ static void an_epoch_is_promised_to_one_leader_even_across_a_restart(void **stat
 
 static void an_early_newleader_waits_for_the_history_and_the_disk(void **state) {
     static const uint8_t entry[] = {1, 0, 0, 0, 0, 0, 0, 0, ENTRY_COMMAND, 1, 0, 0, 0, 'x'};
-    struct step_cluster *c = step_new(&zab_protocol, 3, NULL, 1);
+    struct step_cluster *c = step_new(&zab_protocol, 3, nullptr, 1);
     receive(c, 0, 1, (struct zab_message){ZAB_NEWEPOCH, .epoch = 2});
     assert_string_equal(receive(c, 0, 1, (struct zab_message){ZAB_NEWLEADER, .epoch = 2, .zxid.index = 1}), "");
     struct zab_message diff = {ZAB_DIFF, .epoch = 2, .batch = {.count = 1, .data = bytes_of(entry, sizeof entry)}};
@@ -165,7 +165,7 @@ static uint64_t commands_after_interrupted_synchronization(const void *rules) {
 static void writing_the_epoch_before_the_history_loses_committed_commands(void **state) {
     const struct mutant *m = zab_mutants;
     while (strcmp(m->id, "zab/epoch-before-history") != 0) m++;
-    assert_int_equal(commands_after_interrupted_synchronization(NULL), 5);
+    assert_int_equal(commands_after_interrupted_synchronization(nullptr), 5);
     assert_int_equal(commands_after_interrupted_synchronization(m->rules), 0);
 }
 
@@ -179,7 +179,7 @@ static void a_deaf_node_with_the_best_vote_does_not_stop_the_election(void **sta
 }
 
 static void a_winner_whose_disk_hangs_gives_way(void **state) {
-    struct step_cluster *c = step_new(&zab_protocol, 3, NULL, 1);
+    struct step_cluster *c = step_new(&zab_protocol, 3, nullptr, 1);
     c->node[2].stalled = true;
     step_run(c, 2 * SECOND);
     assert_int_equal(step_leader(c), 1);
@@ -252,7 +252,7 @@ static void malformed_messages_are_counted_and_change_nothing(void **state) {
 
 static void clusters_agree_after_random_disturbance(void **state) {
     for (uint64_t seed = 1; seed <= 24; seed++) {
-        struct step_cluster *c = step_new(&zab_protocol, (uint8_t)(2 + seed % 4), NULL, seed);
+        struct step_cluster *c = step_new(&zab_protocol, (uint8_t)(2 + seed % 4), nullptr, seed);
         c->compares_logs = true;
         assert_true(step_storm(c, 400) > 0);
         step_expect_agreement(c);
@@ -279,5 +279,5 @@ int main(void) {
         cmocka_unit_test(malformed_messages_are_counted_and_change_nothing),
         cmocka_unit_test(clusters_agree_after_random_disturbance),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

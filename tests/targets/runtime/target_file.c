@@ -61,13 +61,13 @@ struct fixture target_start_open(const char *open, const char *operations, uint1
                          open, operations);
     char number[8];
     snprintf(number, sizeof number, "%u", port);
-    const char *settings[] = {"port", number, NULL};
+    const char *settings[] = {"port", number, nullptr};
     struct third_party_cluster c = {.size = 1,
                                     .nodes = {{.address = "127.0.0.1", .folder = "/nowhere"}},
                                     .settings = settings,
                                     .commands.spawn = spawn};
     struct error e = {""};
-    struct fixture f = {third_party_load("t.lua", bytes_str(text), &e), NULL};
+    struct fixture f = {third_party_load("t.lua", bytes_str(text), &e), nullptr};
     if (!f.target) fail_msg("%s", e.text);
     f.pool = third_party_pool_new(f.target, &c, 2, &e);
     if (!f.pool) fail_msg("%s", e.text);
@@ -95,7 +95,7 @@ static bool respond(struct server *s, int fd, bool *owes) {
 
 static void *serve(void *ctx) {
     struct server *s = ctx;
-    for (int fd; (fd = accept(s->fd, NULL, NULL)) >= 0; close(fd), s->closed++) {
+    for (int fd; (fd = accept(s->fd, nullptr, nullptr)) >= 0; close(fd), s->closed++) {
         char in[sizeof s->last];
         size_t size = 0;
         bool owes = false;
@@ -109,7 +109,7 @@ static void *serve(void *ctx) {
             if (!respond(s, fd, &owes)) break;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static int bind_loopback(uint16_t *port) {
@@ -127,12 +127,12 @@ void server_start(struct server *s, const char *until, const char *answer) {
     s->answer = answer;
     s->fd = bind_loopback(&s->port);
     assert_int_equal(listen(s->fd, 8), 0);
-    assert_int_equal(pthread_create(&s->thread, NULL, serve, s), 0);
+    assert_int_equal(pthread_create(&s->thread, nullptr, serve, s), 0);
 }
 
 void server_end(struct server *s) {
     shutdown(s->fd, SHUT_RDWR);
-    pthread_join(s->thread, NULL);
+    pthread_join(s->thread, nullptr);
     close(s->fd);
 }
 

@@ -27,7 +27,7 @@ static struct crash_names *names;
 
 /* Finds the first or the last failure and the last line, as the supervisor of a node does. */
 static struct crash_name name_of(const char *log, bool is_exit) {
-    struct log_matcher *matcher = log_matcher_new(NULL, &(struct error){""});
+    struct log_matcher *matcher = log_matcher_new(nullptr, &(struct error){""});
     char last_line[144] = "no message";
     struct exit_evidence x = {bytes_str(log), .last_line = last_line};
     for (size_t size; *log; log += size + (log[size] != 0)) {
@@ -44,7 +44,7 @@ static struct crash_name name_of(const char *log, bool is_exit) {
 
 static void each_recorded_report_has_its_cause(void **state) {
     glob_t files;
-    assert_int_equal(glob(REPORTS, 0, NULL, &files), 0);
+    assert_int_equal(glob(REPORTS, 0, nullptr, &files), 0);
     for (size_t i = 0; i < files.gl_pathc; i++) {
         char *text = file_read_text(files.gl_pathv[i]), *log = text;
         assert_non_null(text);
@@ -134,8 +134,8 @@ int main(void) {
         cmocka_unit_test(node_js_needs_no_failure_to_have_a_report),
         cmocka_unit_test(only_a_lost_connection_may_end_a_handler),
     };
-    names = crash_names_new(NULL, log_kind);
-    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    names = crash_names_new(nullptr, log_kind);
+    int failed = cmocka_run_group_tests(tests, nullptr, nullptr);
     crash_names_free(names);
     return failed;
 }

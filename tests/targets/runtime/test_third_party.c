@@ -151,7 +151,7 @@ static void a_node_has_a_command_and_files(void **state) {
         "  env = { HOME = node.folder }, files = { ['conf/a.txt'] = 'x=' .. cluster.settings.x } } end }";
     char folder[] = "/tmp/harrow-third-party-XXXXXX";
     assert_non_null(mkdtemp(folder));
-    const char *settings[] = {"x", "5", NULL};
+    const char *settings[] = {"x", "5", nullptr};
     struct third_party_cluster c = {.size = 2, .settings = settings};
     for (int i = 0; i < 2; i++) {
         snprintf(c.nodes[i].address, sizeof c.nodes[i].address, "10.77.0.%d", i + 1);
@@ -260,7 +260,7 @@ static void changes_are_built_on_conditional_writes(void **state) {
 /* The pool leaves a reason of the target file to history_error_kind, which knows the operation. */
 static enum error_kind kind_of_failed_cas(enum error_kind of_pool, const char *reason) {
     assert_int_equal(of_pool, ERROR_OTHER);
-    return history_error_kind(NULL, OP_CAS, VALUE_OF_NIL, OP_FAIL, reason);
+    return history_error_kind(nullptr, OP_CAS, VALUE_OF_NIL, OP_FAIL, reason);
 }
 
 static void an_error_is_info_for_writes_and_fail_for_reads(void **state) {
@@ -356,7 +356,7 @@ static void a_runaway_call_ends(void **state) {
 
 static void an_abandoned_call_ends_and_frees_its_slot(void **state) {
     struct server s = {.silent = true};
-    server_start(&s, "\r\n\r\n", NULL);
+    server_start(&s, "\r\n\r\n", nullptr);
     struct fixture f = target_start("write = function(port) http.connect('http://127.0.0.1:' .. port):get('/') end, "
                                     "read = function() return ok(1) end",
                                     s.port);
@@ -434,7 +434,7 @@ static void expect_warning(const char *fields, const char *warning) {
     if (!t || third_party_command(t, &c, 0, &command, &e)) fail_msg("%s", e.text);
     struct third_party_pool *p = third_party_pool_new(t, &c, 1, &e);
     third_party_poll(p, NS_PER_MS);
-    while (third_party_leader(p, UINT32_MAX) != 0) poll(NULL, 0, 1);
+    while (third_party_leader(p, UINT32_MAX) != 0) poll(nullptr, 0, 1);
     assert_string_equal(third_party_warning(t, 0) ? third_party_warning(t, 0) : "", warning);
     assert_null(third_party_warning(t, 1));
     third_party_pool_free(p);
@@ -510,7 +510,7 @@ static void etcd_serves_and_a_stopped_one_is_info(void **state) {
     uint64_t began_ns = monotonic_ns();
     while (!s.ready || third_party_leader(p, UINT32_MAX) != 0) {
         if (monotonic_ns() - began_ns > 60 * NS_PER_S) fail_msg("etcd did not get ready");
-        poll(NULL, 0, 10);
+        poll(nullptr, 0, 10);
         third_party_node_state(p, 0, &s);
     }
     assert_int_equal(s.role, 2);
@@ -536,12 +536,12 @@ static void etcd_serves_and_a_stopped_one_is_info(void **state) {
     assert_int_equal(a.list_size, 2);
     assert_int_equal(a.last, 4);
     kill(pid, SIGSTOP);
-    assert_int_equal(waitpid(pid, NULL, WUNTRACED), pid); /* until then some of its threads still run */
+    assert_int_equal(waitpid(pid, nullptr, WUNTRACED), pid); /* until then some of its threads still run */
     a = pool_call(p, "write", integer(6), SHORT_NS);
     assert_int_equal(a.status, THIRD_PARTY_INFO);
     assert_int_equal(pool_call(p, "read", nothing, 300 * NS_PER_MS).status, THIRD_PARTY_FAIL);
     kill(pid, SIGKILL);
-    waitpid(pid, NULL, 0);
+    waitpid(pid, nullptr, 0);
     a = pool_call(p, "write", integer(6), PATIENCE_NS);
     assert_int_equal(a.status, THIRD_PARTY_REFUSED);
     assert_string_equal(a.text, "connect");
@@ -577,5 +577,5 @@ int main(void) {
         cmocka_unit_test(the_source_holds_the_shipped_files_that_it_requires),
         cmocka_unit_test(etcd_serves_and_a_stopped_one_is_info),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -26,7 +26,7 @@
     "  if not status then return (sent and info or fail)(body) end return ok(status .. body) end"
 
 static void http_reports_whether_the_request_was_sent(void **state) {
-    struct server s = {0};
+    struct server s = {};
     server_start(&s, "Name: value\r\n", "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi");
     struct fixture f = target_start(HTTP_WRITE, s.port);
     struct answer a = pool_call(f.pool, "write", nothing, PATIENCE_NS);
@@ -43,7 +43,7 @@ static void http_reports_whether_the_request_was_sent(void **state) {
     target_end(f);
     close(deaf);
     s.silent = true;
-    server_start(&s, "Name: value\r\n", NULL);
+    server_start(&s, "Name: value\r\n", nullptr);
     f = target_start(HTTP_WRITE, s.port);
     a = pool_call(f.pool, "write", nothing, SHORT_NS);
     assert_int_equal(a.status, THIRD_PARTY_INFO);
@@ -68,7 +68,7 @@ static void http_never_sends_twice(void **state) {
     struct third_party_call c = {.f = "write", .key = "k", .timeout_ns = PATIENCE_NS};
     third_party_submit(f.pool, 0, 1, &c);
     char in[4096];
-    int fd = accept(listener, NULL, NULL);
+    int fd = accept(listener, nullptr, nullptr);
     assert_true(recv(fd, in, sizeof in, 0) > 0);
     send(fd, first, strlen(first), MSG_NOSIGNAL);
     assert_true(recv(fd, in, sizeof in, 0) > 0);
@@ -77,7 +77,7 @@ static void http_never_sends_twice(void **state) {
     assert_string_equal(a.text, "nillosttrue");
     target_end(f);
     fcntl(listener, F_SETFL, O_NONBLOCK);
-    fd = accept(listener, NULL, NULL);
+    fd = accept(listener, nullptr, nullptr);
     if (fd >= 0) {
         assert_int_equal(recv(fd, in, sizeof in, 0), 0);
         close(fd);
@@ -87,7 +87,7 @@ static void http_never_sends_twice(void **state) {
 
 static void redis_reports_that_an_unanswered_command_was_sent(void **state) {
     struct server s = {.silent = true};
-    server_start(&s, "SET\r\n", NULL);
+    server_start(&s, "SET\r\n", nullptr);
     struct fixture f = target_start("write = function(port) local c = assert(redis.connect('127.0.0.1', port))\n"
                                     "  local _, why, sent = c:command('SET', 'a', '1')\n"
                                     "  return (sent and info or fail)(why) end",
@@ -100,7 +100,7 @@ static void redis_reports_that_an_unanswered_command_was_sent(void **state) {
 }
 
 static void redis_and_tcp_speak(void **state) {
-    struct server s = {0};
+    struct server s = {};
     server_start(&s, "GET\r\n", "$2\r\n42\r\n");
     struct fixture f = target_start("read = function(port) local c = assert(redis.connect('127.0.0.1', port))\n"
                                     "  return ok(math.tointeger(c:command('GET', 'a'))) end,\n"
@@ -131,7 +131,7 @@ static void a_process_is_run_and_ended(void **state) {
     assert_string_equal(pool_call(f.pool, "write", nothing, SHORT_NS).text, "timeout");
     assert_string_equal(pool_call(f.pool, "add", nothing, PATIENCE_NS).text,
                         "/no/such: cannot execute it: No such file or directory");
-    assert_int_equal(waitpid(-1, NULL, WNOHANG), -1); /* no child is left */
+    assert_int_equal(waitpid(-1, nullptr, WNOHANG), -1); /* no child is left */
     target_end(f);
 }
 
@@ -139,7 +139,7 @@ static void a_process_is_run_and_ended(void **state) {
 #define EMPTY "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"
 
 static void head_does_not_wait_for_a_body(void **state) {
-    struct server s = {0};
+    struct server s = {};
     server_start(&s, "\r\n\r\n", "HTTP/1.1 200 OK\r\nContent-Length: 5\r\nETag: \"7\"\r\n\r\n");
     struct fixture f = target_start_open(HTTP_OPEN,
                                          "read = function(c) local status, body = c:request('HEAD', '/x')\n"
@@ -157,18 +157,18 @@ static void headers_are_sent_as_given(void **state) {
     static const struct {
         const char *call, *wanted, *unwanted;
     } cases[] = {
-        {"c:post('/', 'a', { headers = { Empty = '' } })", "\r\nEmpty:\r\n", NULL},
-        {"c:post('/', 'a', { headers = { Revision = 7 } })", "\r\nRevision: 7\r\n", NULL},
+        {"c:post('/', 'a', { headers = { Empty = '' } })", "\r\nEmpty:\r\n", nullptr},
+        {"c:post('/', 'a', { headers = { Revision = 7 } })", "\r\nRevision: 7\r\n", nullptr},
         {"c:post('/', json.encode { a = 1 })", "\r\nContent-Type: application/json\r\n", "form"},
         {"c:put('/', '\"a text\"')", "\r\nContent-Type: application/json\r\n", "form"},
         {"c:post('/', '{}', { headers = { ['content-type'] = 'text/x' } })", "\r\ncontent-type: text/x\r\n", "json"},
         {"c:post('/', 'value=5')", "\r\nContent-Type: application/x-www-form-urlencoded\r\n", "json"},
         {"c:request('get', '/' .. http.escape('a b&c'))", "GET /a%20b%26c HTTP", "Content-"},
-        {"c:request('GET', '/', '{}')", "\r\nContent-Length: 2\r\n", NULL},
+        {"c:request('GET', '/', '{}')", "\r\nContent-Length: 2\r\n", nullptr},
         {"c:request('DELETE', '/')", "DELETE / HTTP", "Content-"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        struct server s = {0};
+        struct server s = {};
         char *read = xformat("read = function(c) return ok((%s)) end", cases[i].call);
         server_start(&s, "\r\n\r\n", EMPTY);
         struct fixture f = target_start_open(HTTP_OPEN, read, s.port);
@@ -296,7 +296,7 @@ static void tcp_receives_until_the_other_side_closes(void **state) {
 }
 
 static void tcp_receives_whatever_has_arrived(void **state) {
-    struct server s = {0};
+    struct server s = {};
     server_start(&s, "ruok", "imok");
     struct fixture f = target_start_open("tcp.connect('127.0.0.1', port)",
                                          "read = function(c) local _, word = c:receive('any', 0) c:send('ruok')\n"
@@ -309,7 +309,7 @@ static void tcp_receives_whatever_has_arrived(void **state) {
 
 /* Authors of target files often write ok(c:command(...)). */
 static void a_failed_call_is_not_the_value_nil(void **state) {
-    struct server s = {0};
+    struct server s = {};
     server_start(&s, "a\r\n", "-ERR no\r\n");
     struct fixture f = target_start_open("redis.connect('127.0.0.1', port)",
                                          "read = function(c) return ok(c:command('GET', 'a')) end,\n"
@@ -328,7 +328,7 @@ static void a_failed_call_is_not_the_value_nil(void **state) {
 }
 
 static void an_error_within_a_redis_reply_is_no_value(void **state) {
-    struct server s = {0};
+    struct server s = {};
     server_start(&s, "EXEC\r\n", "*3\r\n+OK\r\n-ERR no\r\n$-1\r\n");
     struct fixture f = target_start_open("redis.connect('127.0.0.1', port)",
                                          "read = function(c) return ok((c:command('EXEC'))) end,\n"
@@ -350,7 +350,7 @@ static void an_error_within_a_redis_reply_is_no_value(void **state) {
 /* A shipped target whose nodes have this port instead of their own. */
 static struct third_party_target *load_with_port(const char *name, const char *own, uint16_t port) {
     const struct embedded_file *file = embedded_find(name);
-    struct buffer text = {0};
+    struct buffer text = {};
     const char *from = file->text, *end = from + file->size;
     for (const char *at; (at = memmem(from, (size_t)(end - from), own, strlen(own))); from = at + strlen(own)) {
         buffer_append(&text, from, (size_t)(at - from));
@@ -374,7 +374,7 @@ static void a_temporary_error_is_retried(void **state) {
          "HTTP/1.1 503 x\r\nContent-Length: 34\r\n\r\n{\"error\":\"etcdserver: no leader\"} ", "etcdserver: no leader"},
     };
     for (size_t i = 0; i < 2; i++) {
-        struct server s = {0};
+        struct server s = {};
         server_start(&s, cases[i].until, cases[i].answer);
         struct third_party_target *t = load_with_port(cases[i].file, cases[i].port, s.port);
         struct error e = {""};
@@ -397,7 +397,7 @@ static void a_temporary_error_is_retried(void **state) {
 
 /* The member may have forwarded the renewal before it lost its leader. */
 static void a_keepalive_without_a_leader_has_an_unknown_outcome(void **state) {
-    struct server s = {0};
+    struct server s = {};
     server_start(&s, "\r\n\r\n", "HTTP/1.1 503 x\r\nContent-Length: 34\r\n\r\n{\"error\":\"etcdserver: no leader\"} ");
     struct third_party_target *t = load_with_port("targets/etcd.lua", "2379", s.port);
     struct error e = {""};
@@ -425,7 +425,7 @@ static void a_keepalive_without_a_leader_has_an_unknown_outcome(void **state) {
 /* A listening socket, and what one client sends to it. */
 static int await_request(int listener, const char *text) {
     char in[4096] = "";
-    int fd = accept(listener, NULL, NULL);
+    int fd = accept(listener, nullptr, nullptr);
     assert_true(recv(fd, in, sizeof in - 1, 0) > 0);
     assert_non_null(strstr(in, text));
     return fd;
@@ -512,5 +512,5 @@ int main(void) {
         cmocka_unit_test(a_temporary_error_is_retried),
         cmocka_unit_test(a_keepalive_without_a_leader_has_an_unknown_outcome),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

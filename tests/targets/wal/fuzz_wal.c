@@ -23,7 +23,7 @@ static void run_script(struct reader *r) {
     wal_world_init(x, choose_from_bytes, r, read_u8(r), segment_bytes_max);
     for (int step = 0; step < STEPS_MAX && !r->failed; step++) wal_world_step(x);
     wal_world_settle(x);
-    wal_world_crash(x, true, (struct disk_crash){0});
+    wal_world_crash(x, true, (struct disk_crash){});
     wal_world_free(x);
     free(x);
 }
@@ -61,9 +61,9 @@ static void put_file(struct sim_disk *d, struct reader *r, uint64_t *segment, ui
     uint8_t form = read_u8(r);
     const char *prefix = prefixes[form % 4];
     uint64_t file_number = form & 0x80 ? read_u8(r) : ++*segment;
-    struct buffer contents = {0};
+    struct buffer contents = {};
     for (uint8_t batches = form >> 2 & 3; batches; batches--) {
-        struct buffer body = {0};
+        struct buffer body = {};
         put_records(&body, r, contents.size == 0);
         put_batch(&contents, file_number, ++*number, bytes_of(body.data, body.size));
         buffer_free(&body);
@@ -86,18 +86,18 @@ static void open_disk(struct reader *r) {
     struct prng prng;
     struct sim_disk d;
     prng_seed(&prng, 1, 1);
-    sim_disk_init(&d, &prng, NULL, NULL);
+    sim_disk_init(&d, &prng, nullptr, nullptr);
     uint64_t segment = 0, number = 0;
     for (int files = 0; files < 6 && r->offset < r->size; files++) put_file(&d, r, &segment, &number);
     struct wal *w, *again;
     struct wal_recovered first, second;
-    struct error e = {{0}};
-    enum wal_status status = wal_open(&d.base, (struct wal_options){0}, &w, &first, &e);
-    assert(status == WAL_OK || (w == NULL && e.text[0]));
+    struct error e = {};
+    enum wal_status status = wal_open(&d.base, (struct wal_options){}, &w, &first, &e);
+    assert(status == WAL_OK || (w == nullptr && e.text[0]));
     if (status == WAL_OK) { /* what was recovered once is recovered again */
         wal_close(w);
-        sim_disk_power_loss(&d, (struct disk_crash){0});
-        status = wal_open(&d.base, (struct wal_options){0}, &again, &second, &e);
+        sim_disk_power_loss(&d, (struct disk_crash){});
+        status = wal_open(&d.base, (struct wal_options){}, &again, &second, &e);
         assert(status == WAL_OK && second.torn_bytes == 0);
         assert(first.entries_count == second.entries_count && first.meta_size == second.meta_size);
         for (size_t i = 0; i < first.entries_count; i++) {

@@ -35,7 +35,7 @@ static void world_free(struct wal_world *x) {
 }
 
 static void any_crash_keeps_all_durable_writes_and_a_prefix_of_the_rest(void **state) {
-    struct wal_world all = {0};
+    struct wal_world all = {};
     uint64_t torn_writes = 0, dropped_writes = 0, *total = (uint64_t *)&all.seen;
     for (uint64_t seed = first_seed(); seed < first_seed() + SCHEDULES; seed++) {
         struct prng choices;
@@ -267,7 +267,7 @@ static void an_installed_snapshot_lets_all_older_segments_go(void **state) {
     struct wal_recovered r;
     wal_close(x->wal);
     sim_disk_power_loss(&x->disk, all_lost);
-    assert_int_equal(wal_open(&x->disk.base, x->options, &x->wal, &r, NULL), WAL_OK);
+    assert_int_equal(wal_open(&x->disk.base, x->options, &x->wal, &r, nullptr), WAL_OK);
     assert_int_equal(r.entries_count, 1);
     assert_int_equal(r.entries[0].index, 6);
     wal_recovered_free(&r);
@@ -284,7 +284,7 @@ static void a_truncation_below_the_first_entry_empties_the_log(void **state) {
     struct wal_recovered r;
     wal_close(x->wal);
     sim_disk_power_loss(&x->disk, all_lost);
-    assert_int_equal(wal_open(&x->disk.base, x->options, &x->wal, &r, NULL), WAL_OK);
+    assert_int_equal(wal_open(&x->disk.base, x->options, &x->wal, &r, nullptr), WAL_OK);
     assert_int_equal(r.entries_count, 4);
     assert_int_equal(r.entries[0].index, 3);
     assert_int_equal(r.entries[3].term, 2);
@@ -361,7 +361,7 @@ static void a_flipped_byte_is_found_or_harmless_never_believed(void **state) {
     struct prng disk_prng;
     struct sim_disk d;
     prng_seed(&disk_prng, 1, 1);
-    sim_disk_init(&d, &disk_prng, NULL, NULL);
+    sim_disk_init(&d, &disk_prng, nullptr, nullptr);
     uint64_t refused = 0, cut_off = 0, equal = 0;
     for (uint64_t seed = 1; seed <= 3; seed++) {
         struct durable_log *log = xmalloc(sizeof *log);
@@ -414,11 +414,11 @@ static void the_only_segment_left_is_not_taken_for_torn(void **state) {
     disk_image_take(&image, &x->disk);
     assert_int_equal(image.count, 2);
     struct sim_disk d;
-    sim_disk_init(&d, &x->prng, NULL, NULL);
+    sim_disk_init(&d, &x->prng, nullptr, nullptr);
     for (size_t at = 0; at < image.contents[1].size; at++) {
         struct wal_recovered r;
         image.contents[1].data[at] ^= 4;
-        assert_int_equal(open_image(&image, &d, &r, NULL), WAL_CORRUPT);
+        assert_int_equal(open_image(&image, &d, &r, nullptr), WAL_CORRUPT);
         image.contents[1].data[at] ^= 4;
     }
     disk_image_free(&image);
@@ -430,7 +430,7 @@ static void a_lost_file_is_refused_if_it_was_needed(void **state) {
     struct prng disk_prng;
     struct sim_disk d;
     prng_seed(&disk_prng, 1, 1);
-    sim_disk_init(&d, &disk_prng, NULL, NULL);
+    sim_disk_init(&d, &disk_prng, nullptr, nullptr);
     struct durable_log *log = xmalloc(sizeof *log);
     build_durable_log(log, 1);
     unsigned refused = 0;
@@ -532,5 +532,5 @@ int main(void) {
         cmocka_unit_test(the_same_seed_leaves_the_same_bytes_on_the_disk),
         cmocka_unit_test(a_kept_power_loss_keeps_everything_that_was_flushed),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

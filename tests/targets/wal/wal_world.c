@@ -182,10 +182,10 @@ static void reopen(struct wal_world *x, uint64_t durable, bool may_crash) {
 
 static void crash(struct wal_world *x, bool power_loss, struct disk_crash fate, bool crash_in_recovery) {
     uint64_t durable = wal_durable(x->wal);
-    x->disk.condition = (struct disk_condition){0};
+    x->disk.condition = (struct disk_condition){};
     kill_process(x, power_loss, fate);
     wal_close(x->wal);
-    x->wal = NULL;
+    x->wal = nullptr;
     reopen(x, durable, crash_in_recovery);
 }
 
@@ -194,7 +194,7 @@ void wal_world_crash(struct wal_world *x, bool power_loss, struct disk_crash fat
 }
 
 void wal_world_reopen(struct wal_world *x) {
-    crash(x, false, (struct disk_crash){0}, false);
+    crash(x, false, (struct disk_crash){}, false);
 }
 
 void wal_world_init(struct wal_world *x, uint32_t (*choose)(void *, uint32_t), void *ctx, uint64_t seed,
@@ -282,7 +282,7 @@ static void random_snapshot(struct wal_world *x) {
 }
 
 static void disk_failed(struct wal_world *x) {
-    assert(wal_error(x->wal) != NULL);
+    assert(wal_error(x->wal) != nullptr);
     bool power_loss = x->choose(x->ctx, 2);
     crash(x, power_loss, draw_fate(x), true);
 }
@@ -312,7 +312,7 @@ static void finish_sync(struct wal_world *x) {
 }
 
 void wal_world_settle(struct wal_world *x) {
-    x->disk.condition = (struct disk_condition){0};
+    x->disk.condition = (struct disk_condition){};
     if (wal_flush(x->wal)) disk_failed(x);
     while (x->sync_pending) finish_sync(x);
     assert(wal_durable(x->wal) == wal_written(x->wal));
@@ -320,7 +320,7 @@ void wal_world_settle(struct wal_world *x) {
 
 static void change_condition(struct wal_world *x) {
     struct disk_condition *c = &x->disk.condition;
-    *c = (struct disk_condition){0};
+    *c = (struct disk_condition){};
     switch (x->choose(x->ctx, 6)) {
     case 0: c->sync_error_ppm = 300000; break;
     case 1: c->write_error_ppm = 300000; break;
@@ -366,7 +366,7 @@ void wal_world_step(struct wal_world *x) {
 
 void disk_image_take(struct disk_image *image, struct sim_disk *d) {
     const struct disk_ops *ops = d->base.ops;
-    *image = (struct disk_image){0};
+    *image = (struct disk_image){};
     int count = ops->list(&d->base, image->names, DISK_IMAGE_FILES_MAX);
     assert(count >= 0 && count <= DISK_IMAGE_FILES_MAX);
     image->count = (size_t)count;
@@ -398,5 +398,5 @@ void disk_image_load(const struct disk_image *image, struct sim_disk *d) {
 
 void disk_image_free(struct disk_image *image) {
     for (size_t i = 0; i < image->count; i++) buffer_free(&image->contents[i]);
-    *image = (struct disk_image){0};
+    *image = (struct disk_image){};
 }

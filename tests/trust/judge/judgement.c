@@ -24,7 +24,7 @@ struct judgement judgement_of_range(double least, double greatest, double limit,
 struct judgement judgement_of_result(struct check_result result, uint64_t tick_ns) {
     struct measurement m = result.measured;
     double unit = m.unit && strcmp(m.unit, "seconds") == 0 ? ns_to_seconds(tick_ns) : 1;
-    struct judgement j = {IS_VALID, m.unit != NULL, m.least / unit, m.greatest / unit, m.limit / unit};
+    struct judgement j = {IS_VALID, m.unit != nullptr, m.least / unit, m.greatest / unit, m.limit / unit};
     if (result.verdict == VERDICT_INVALID) j.outcome = IS_INVALID;
     if (result.verdict == VERDICT_UNKNOWN) j.outcome = result.not_exercised ? IS_NOT_EXERCISED : IS_UNDECIDED;
     check_result_free(&result);
@@ -52,9 +52,9 @@ void judgement_print(const char *whose, struct judgement j) {
 
 void drawn_options_parse(int argc, char **argv, uint32_t default_seeds) {
     if (getenv("HARROW_TEST_QUICK")) default_seeds /= 20; /* the references are slow even in the default build */
-    drawn_options.first_seed = argc > 2 ? strtoull(argv[1], NULL, 10) : first_seed();
-    drawn_options.last_seed = argc > 2 ? strtoull(argv[2], NULL, 10) : first_seed() + rounds(default_seeds) - 1;
-    drawn_options.check = argc > 3 ? argv[3] : NULL;
+    drawn_options.first_seed = argc > 2 ? strtoull(argv[1], nullptr, 10) : first_seed();
+    drawn_options.last_seed = argc > 2 ? strtoull(argv[2], nullptr, 10) : first_seed() + rounds(default_seeds) - 1;
+    drawn_options.check = argc > 3 ? argv[3] : nullptr;
 }
 
 bool outcome_tally_add(struct outcome_tally *t, enum outcome outcome, bool passed) {

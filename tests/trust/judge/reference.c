@@ -74,7 +74,7 @@ static int measured_until(const struct table *t, int view, const struct table_wa
 }
 
 static void find_waits(const struct ticks *x, int view, enum answers which, struct waits *out) {
-    bool tried[TABLE_TICKS] = {0}, delivered[TABLE_TICKS] = {0};
+    bool tried[TABLE_TICKS] = {}, delivered[TABLE_TICKS] = {};
     EACH_ROW(q, x->table->requests) {
         if (!in_view(q, view)) continue;
         EACH_TRY(y, q) tried[y->from] = true;
@@ -133,7 +133,7 @@ static void find_tries(const struct ticks *x, const struct service_check *k, int
 /* `span` is a part, up to the time that is proven by waiting. */
 static int proven_by_failing(const struct ticks *x, const struct tries *tries, struct interval span) {
     int count = 0, first = TABLE_TICKS, last = 0;
-    bool has_last_call = false, is_open[TABLE_TICKS] = {0};
+    bool has_last_call = false, is_open[TABLE_TICKS] = {};
     EACH_ROW(y, *tries) {
         if (y->served || y->from >= span.to) continue;
         count++;
@@ -371,10 +371,10 @@ static void find_outages_of_writes(const struct table *t, bool *in_outage, bool 
 static struct judgement new_leader(const struct ticks *x, const struct service_check *k) {
     const struct table *t = x->table;
     int first = first_leader_tick(x, false);
-    bool in_outage[TABLE_TICKS] = {0}, ends_outage[TABLE_TICKS] = {0};
+    bool in_outage[TABLE_TICKS] = {}, ends_outage[TABLE_TICKS] = {};
     find_outages_of_writes(t, in_outage, ends_outage);
 
-    bool exercised = false, surely_led[TABLE_TICKS] = {0}, maybe_led[TABLE_TICKS] = {0}, doubted[TABLE_TICKS] = {0};
+    bool exercised = false, surely_led[TABLE_TICKS] = {}, maybe_led[TABLE_TICKS] = {}, doubted[TABLE_TICKS] = {};
     for (int tick = first; tick < t->end; tick++) {
         const struct tick_state *s = &x->at[tick];
         EACH_PLACE(n, s->can_lead) {
@@ -440,7 +440,7 @@ static struct judgement stable_leader(const struct ticks *x, const struct servic
     const struct table *t = x->table;
     int first = first_leader_tick(x, true), previous = -1, least = 0, greatest = 0;
     uint32_t highest = 0, leaders = 0, limit = k->most;
-    const uint32_t *led_terms = NULL; /* of the latest new leaders, when they began */
+    const uint32_t *led_terms = nullptr; /* of the latest new leaders, when they began */
     for (int tick = 0; tick < t->end; tick++) {
         const struct tick_state *s = &x->at[tick];
         bool is_election = false;
@@ -588,7 +588,7 @@ static struct judgement catches_up(const struct ticks *x, const struct service_c
     const struct table_sample *samples_end = t->samples.at + t->samples.count;
     int least = 0, greatest = 0;
     uint32_t behind = 0, advanced = 0;
-    int still_owed[TABLE_TICKS][TABLE_NODES] = {0}; /* the highest goal that a node has not reached at a sample */
+    int still_owed[TABLE_TICKS][TABLE_NODES] = {}; /* the highest goal that a node has not reached at a sample */
     EACH_ROW(shown, t->samples)
         EACH_NODE(n, t) {
             raise_to(&greatest, silence_from(x, shown, n));

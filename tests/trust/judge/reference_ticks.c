@@ -11,7 +11,7 @@ static bool starts_after(const struct services *all, const struct service *later
 }
 
 void reference_choose_subject(struct table *t, const struct service_check *k) {
-    const struct service *named = k->service ? service_named(&t->services, k->service) : NULL;
+    const struct service *named = k->service ? service_named(&t->services, k->service) : nullptr;
     int own = 0, used = 0;
     bool lacks_promise = false;
     t->not_judged = 0;
@@ -192,7 +192,7 @@ static struct active_faults faults_since_last_write(const struct ticks *ticks, i
     EACH_ROW(q, t->requests)
         if (q->class == REQUEST_WRITE && q->ok && !q->of_other_group && written < q->to && q->to < now) written = q->to;
 
-    struct active_faults a = {0};
+    struct active_faults a = {};
     for (int tick = written; tick < now; tick++) {
         const struct active_faults *then = &ticks->at[tick].faults;
         a.nodes |= then->nodes;

@@ -133,9 +133,9 @@ static void draw_roles(const struct drawing *d) {
     bool has_terms = !one_in(d->r, 4), is_polled = one_in(d->r, 2),
          is_leaderless = !t->several_leaders && one_in(d->r, 30);
     int steps_per_event = draw_between(d->r, 20, 80) / d->grid;
-    uint8_t role[TABLE_NODES] = {0};
-    struct table_role *latest[TABLE_NODES] = {0};
-    uint32_t term[TABLE_NODES] = {0}, highest = 0, silent = 0;
+    uint8_t role[TABLE_NODES] = {};
+    struct table_role *latest[TABLE_NODES] = {};
+    uint32_t term[TABLE_NODES] = {}, highest = 0, silent = 0;
 
     for (int tick = 0; tick < t->end + SETTLE_TICKS; tick += d->grid) {
         if (one_in(d->r, highest ? steps_per_event : 2)) {
@@ -260,7 +260,7 @@ static void draw_samples(const struct drawing *d) {
 
     bool is_polled = one_in(d->r, 2);
     t->third_party = is_polled;
-    int period = draw_time(d, 8, 30), written[2] = {0}, index[TABLE_NODES] = {0}, asked[TABLE_NODES] = {0};
+    int period = draw_time(d, 8, 30), written[2] = {}, index[TABLE_NODES] = {}, asked[TABLE_NODES] = {};
     for (int tick = draw_time(d, 0, period); tick < t->end + SETTLE_TICKS; tick += period) {
         written[0] += draw_between(d->r, 0, 3);
         written[1] += draw_between(d->r, 0, 6);
@@ -403,7 +403,7 @@ static int order_roles(const void *a, const void *b) {
 }
 
 void table_renumber(struct table *t, struct prng *r) {
-    uint8_t number[TABLE_ENDPOINTS] = {0};
+    uint8_t number[TABLE_ENDPOINTS] = {};
     for (uint32_t e = 0; e < t->endpoints; e++) {
         int other = draw_between(r, e < t->nodes ? 0 : (int)t->nodes, (int)e);
         number[e] = number[other];

@@ -131,5 +131,5 @@ int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(the_judge_agrees_with_the_reference),
                                        cmocka_unit_test(ordinary_requests_that_are_cut_off_do_no_harm),
                                        cmocka_unit_test(a_fault_hides_no_hang_before_it)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

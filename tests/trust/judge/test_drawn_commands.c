@@ -37,18 +37,18 @@ static struct test_execution draw_execution(struct prng *r, uint32_t text) {
     x.has_assertions = prng_below(r, 2);
     x.broken = x.has_assertions && prng_below(r, 10) == 0 ? text : NO_STRING;
     x.unreadable = prng_below(r, 20) == 0 ? text : NO_STRING;
-    x.skipped = test_passed(&x) && prng_below(r, 4) == 0 ? "a test" : NULL;
+    x.skipped = test_passed(&x) && prng_below(r, 4) == 0 ? "a test" : nullptr;
     return x;
 }
 
 /* An item of the list is a part of the message in any letter case, or the whole name of the test. Even an execution
  * that passed or was killed may have reported failures. Nothing allows a report that is unreadable. */
 static void draw_failures(struct table *t, struct history *h, struct prng *r) {
-    static const char *allowed[] = {"timed out", "test_a", NULL};
+    static const char *allowed[] = {"timed out", "test_a", nullptr};
     static const struct {
         const char *test, *message;
         bool is_listed;
-    } kinds[] = {{"test_a", "wrong", true}, {NULL, "Read Timed Out.", true}, {"test_ab", "wrong", false}};
+    } kinds[] = {{"test_a", "wrong", true}, {nullptr, "Read Timed Out.", true}, {"test_ab", "wrong", false}};
     struct test_events *events = &t->f.tests.events;
     events->failures = t->failures;
     events->has_allowed = prng_below(r, 3);
@@ -132,7 +132,7 @@ static void the_judge_agrees_with_the_reference(void **state) {
     (void)state;
     static struct table t;
     struct history *h = history_new();
-    uint32_t counts[VERDICT_INVALID + 1] = {0};
+    uint32_t counts[VERDICT_INVALID + 1] = {};
     for (uint64_t seed = first_seed(); seed < first_seed() + TABLES; seed++) {
         struct prng r;
         prng_seed(&r, seed, 0);
@@ -149,5 +149,5 @@ static void the_judge_agrees_with_the_reference(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(the_judge_agrees_with_the_reference)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

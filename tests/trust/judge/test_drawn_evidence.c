@@ -326,5 +326,5 @@ static void the_judge_agrees_with_the_reference(void **state) {
 int main(int argc, char **argv) {
     drawn_options_parse(argc, argv, 100000);
     const struct CMUnitTest tests[] = {cmocka_unit_test(the_judge_agrees_with_the_reference)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -22,8 +22,8 @@ static struct node_phase draw_phase(struct prng *r) {
 
 /* The runs of earlier releases have no places. */
 static struct failure_place draw_place(struct prng *r, const struct exit_facts *e) {
-    if (!e->has_target_file || one_in(r, 4)) return (struct failure_place){0};
-    return (struct failure_place){one_in(r, 2) ? "log.c:1" : "vote.c:2", one_in(r, 2) ? "panic" : NULL,
+    if (!e->has_target_file || one_in(r, 4)) return (struct failure_place){};
+    return (struct failure_place){one_in(r, 2) ? "log.c:1" : "vote.c:2", one_in(r, 2) ? "panic" : nullptr,
                                   .is_expected = one_in(r, 6), .is_network_error = one_in(r, 6)};
 }
 
@@ -233,5 +233,5 @@ static void the_judge_agrees_with_the_reference(void **state) {
 int main(int argc, char **argv) {
     drawn_options_parse(argc, argv, 100000);
     const struct CMUnitTest tests[] = {cmocka_unit_test(the_judge_agrees_with_the_reference)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -193,12 +193,12 @@ static struct range time_in_crash_loop(const struct facts *f) {
 /* The generated requests follow each other, and the last calls come last. test_service_level.c has the other cases. */
 static const struct request *request_at(const struct service_facts *s, size_t i) {
     if (i < s->requests_count) return &s->requests[i];
-    return i - s->requests_count < s->last_calls_count ? &s->last_calls[i - s->requests_count] : NULL;
+    return i - s->requests_count < s->last_calls_count ? &s->last_calls[i - s->requests_count] : nullptr;
 }
 
 static uint64_t proven_without_service_ns(const struct facts *f) {
     const struct service_facts *s = &f->service;
-    const struct request *q, *first = NULL, *last = NULL;
+    const struct request *q, *first = nullptr, *last = nullptr;
     uint64_t healed_ns = f->recovery.healed_ns, from_ns = 0, pause_ns = 0;
     size_t i, failures = 0;
     for (i = 0; (q = request_at(s, i)); i++) {
@@ -320,7 +320,7 @@ static const struct service *first_unhealthy_service(const struct facts *f) {
         struct facts own = as_own_cluster(f, s);
         if (!survey_of(&own, &own.recovery.health).is_healthy) return s;
     }
-    return NULL;
+    return nullptr;
 }
 
 static struct judgement services_recover(const struct facts *f) {
@@ -632,7 +632,7 @@ static void draw_services(const struct drawn_facts *given) {
     for (uint32_t first = 0, size; first < f->nodes; first += size) {
         size = (uint32_t)draw_between(d.r, 1, (int)(f->nodes - first));
         struct system s = {.third_party = true, .has_leader = !one_in(d.r, 3), .members = first_nodes(size) << first};
-        struct health_facts own = {0};
+        struct health_facts own = {};
         draw_health(&d, &s, &own, &(uint64_t){v->healed_ns});
         bool names_nobody = one_in(d.r, 3), several_leaders = s.has_leader && one_in(d.r, 6);
         EACH_PLACE(n, s.members) {
@@ -646,7 +646,7 @@ static void draw_services(const struct drawn_facts *given) {
         f->application.list[f->application.count++] = (struct service){"service", s.members};
     }
     v->health.members = first_nodes(f->nodes);
-    v->health.wait = draw_wait(&d, &(uint64_t){v->healed_ns}, first_unhealthy_service(f) != NULL);
+    v->health.wait = draw_wait(&d, &(uint64_t){v->healed_ns}, first_unhealthy_service(f) != nullptr);
     if (first_unhealthy_service(f)) return;
 
     if (one_in(d.r, 2)) draw_exits(&d, &(struct system){.members = v->health.members}, &f->exits);
@@ -685,5 +685,5 @@ int main(int argc, char **argv) {
     drawn_options_parse(argc, argv, 100000);
     const struct CMUnitTest tests[] = {cmocka_unit_test(the_judge_agrees_with_the_reference),
                                        cmocka_unit_test(the_first_unhealthy_service_decides)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -390,5 +390,5 @@ int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_correct_raft_breaks_no_rule),
                                        cmocka_unit_test(a_service_is_judged_only_by_its_own_rules),
                                        cmocka_unit_test(the_judge_finds_planted_bugs_as_the_reference_does)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

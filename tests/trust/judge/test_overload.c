@@ -336,5 +336,5 @@ int main(int argc, char **argv) {
                                        cmocka_unit_test(chance_never_makes_a_steady_system_invalid),
                                        cmocka_unit_test(the_load_and_the_machine_are_not_held_against_the_system),
                                        cmocka_unit_test(a_slow_start_ends_5_s_after_a_node_takes_charge)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

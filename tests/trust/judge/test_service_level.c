@@ -45,7 +45,7 @@ static void trial_close(struct trial *x) {
 }
 
 static struct judgement judge(const struct trial *x, const struct facts *f, const struct service_check *k) {
-    struct check_result result = {0};
+    struct check_result result = {};
     service_judge(f, k, &result);
     return judgement_of_result(result, x->ticks.table->tick_ns);
 }
@@ -139,7 +139,7 @@ static void draw_one_cluster(struct table *t, struct prng *r) {
 }
 
 static bool all_checks_pass(void (*draw)(struct table *t, struct prng *r)) {
-    struct outcome_tally tallies[CHECKS] = {0};
+    struct outcome_tally tallies[CHECKS] = {};
     for (int i = 0; i < CHECKS; i++) tallies[i].check = service_name(kinds[i]);
 
     for (uint64_t seed = drawn_options.first_seed; seed <= drawn_options.last_seed; seed++) {
@@ -192,7 +192,7 @@ static void choose_subject(struct table *t, const struct service_check *k, struc
 
 static void the_judge_agrees_with_the_reference_on_services(void **state) {
     (void)state;
-    struct outcome_tally tallies[CHECKS] = {0};
+    struct outcome_tally tallies[CHECKS] = {};
     for (int i = 0; i < CHECKS; i++) tallies[i].check = service_name(kinds[i]);
 
     for (uint64_t seed = drawn_options.first_seed; seed <= drawn_options.last_seed; seed++) {
@@ -226,5 +226,5 @@ int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(the_judge_agrees_with_the_reference),
                                        cmocka_unit_test(the_judge_agrees_with_the_reference_on_shapes),
                                        cmocka_unit_test(the_judge_agrees_with_the_reference_on_services)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

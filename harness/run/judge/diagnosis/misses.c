@@ -43,12 +43,12 @@ static void find_period(const struct trials *all, struct tally whole, struct dia
         d->to_ns = t->time_ns;
     }
 
-    struct tally sum = {0};
+    struct tally sum = {};
     double best = EXCESS_MIN;
     for (const struct trial *t = all->items, *first = t; t < all->items + all->count; t++) {
         sum = with_trial(sum, t);
         if (excess(sum, whole) <= 0) {
-            sum = (struct tally){0};
+            sum = (struct tally){};
             first = t + 1;
         } else if (excess(sum, whole) > best) {
             best = excess(sum, whole);
@@ -72,7 +72,7 @@ static struct slice trials_meeting(const struct trials *all, const struct suspec
 /* The suspects are sorted by their starts. */
 static struct tally tally_calm(const struct trials *all, const struct suspect *suspects, size_t count,
                                uint64_t miss_ns) {
-    struct tally calm = {0};
+    struct tally calm = {};
     for (size_t i = 0, next = 0; i <= count; i++) {
         struct slice met = i < count ? trials_meeting(all, &suspects[i], miss_ns) : (struct slice){all->count};
         for (; next < met.first; next++) calm = with_trial(calm, &all->items[next]);
@@ -88,7 +88,7 @@ static struct suspect take_suspect(struct trials *all, const struct suspect *sus
     struct tally *before = xcalloc(all->count + 1, sizeof *before);
     for (size_t i = 0; i < all->count; i++) before[i + 1] = with_trial(before[i], &all->items[i]);
 
-    struct suspect best = {0};
+    struct suspect best = {};
     double most = 0;
     for (const struct suspect *s = suspects; s < suspects + count; s++) {
         struct slice met = trials_meeting(all, s, miss_ns);
@@ -129,7 +129,7 @@ static int order_trials(const void *left, const void *right) {
 }
 
 struct diagnosis locate_misses(const struct facts *f, enum trouble trouble, uint64_t miss_ns, struct trials *all) {
-    struct tally whole = {0};
+    struct tally whole = {};
     for (size_t i = 0; i < all->count; i++) whole = with_trial(whole, &all->items[i]);
     struct diagnosis d = {(uint8_t)trouble, .miss_ns = miss_ns, .misses = whole.misses};
     if (d.misses) {
@@ -142,6 +142,6 @@ struct diagnosis locate_misses(const struct facts *f, enum trouble trouble, uint
         d.to_ns = MIN(d.to_ns + length_ns, f->end_ns);
     }
     free(all->items);
-    *all = (struct trials){0};
+    *all = (struct trials){};
     return d;
 }

@@ -131,7 +131,7 @@ void diagnose_failure(const struct facts *f, struct check_result *c) {
     if (d->trouble != TROUBLE_OUTAGE && !d->misses) return;
     find_nearest(f, d);
 
-    struct buffer clause = {0};
+    struct buffer clause = {};
     if (d->misses) {
         diagnosis_print_misses(d, (struct fault_names){f->history}, &clause);
     } else {

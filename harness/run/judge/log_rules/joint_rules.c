@@ -55,7 +55,7 @@ static void test_leaders(struct rule_search *s, struct claims *all) {
         if (has_led(s, i)) add_claim(all, (struct claim){s->states[i].log, s->states[i].term, .by = &s->states[i]});
     sort_claims(all);
 
-    const struct claim *first = NULL;
+    const struct claim *first = nullptr;
     uint32_t leaders = 0;
     for (size_t i = 0; i < all->count; i++) {
         const struct claim *c = &all->list[i];
@@ -73,7 +73,7 @@ static void test_hashes(struct rule_search *s, struct claims *all) {
             add_claim(all, (struct claim){scope_of_indices(x), x->applied, x->hash, x});
     sort_claims(all);
 
-    const struct claim *first = NULL;
+    const struct claim *first = nullptr;
     for (size_t i = 0; i < all->count; i++) {
         const struct claim *c = &all->list[i];
         if ((first = first_alike(all, i, first)) == c) continue;
@@ -117,7 +117,7 @@ static void test_entry_terms(struct rule_search *s, struct claims *all) {
  *
  * Only the highest index of all earlier terms is compared: a log that reaches it also reaches the others. */
 static void test_later_leaders(struct rule_search *s, struct claims *all) {
-    struct map64 highest_terms = {0}; /* by log and node */
+    struct map64 highest_terms = {}; /* by log and node */
     for (size_t i = 0; i < s->count; i++) {
         const struct node_state *x = &s->states[i];
         bool is_new;
@@ -130,10 +130,10 @@ static void test_later_leaders(struct rule_search *s, struct claims *all) {
     map64_free(&highest_terms);
     sort_claims(all);
 
-    const struct claim *highest = NULL, *of_earlier_terms = NULL;
+    const struct claim *highest = nullptr, *of_earlier_terms = nullptr;
     for (size_t i = 0; i < all->count; i++) {
         const struct claim *c = &all->list[i];
-        if (i && c[-1].scope != c->scope) highest = of_earlier_terms = NULL;
+        if (i && c[-1].scope != c->scope) highest = of_earlier_terms = nullptr;
         if (i && c[-1].key != c->key) of_earlier_terms = highest;
         if (c->value && (!highest || c->value > highest->value)) highest = c;
         if (!of_earlier_terms || !is_leading(c->by) || !state_has(c->by, STATE_BIT(LAST))) continue;
@@ -148,7 +148,7 @@ static void test_later_leaders(struct rule_search *s, struct claims *all) {
 void check_joint_rules(struct rule_search *s) {
     static void (*const tests[])(struct rule_search *, struct claims *) = {test_leaders, test_hashes, test_entry_terms,
                                                                            test_later_leaders};
-    struct claims all = {0};
+    struct claims all = {};
     for (size_t i = 0; i < sizeof tests / sizeof *tests; i++, all.count = 0) tests[i](s, &all);
     free(all.list);
 }

@@ -41,11 +41,11 @@ static struct check_result describe_violation(const struct rule_search *s, const
     result_period(&out, later->from_ns, later->from_ns);
     out.measured = count_measurement((struct range){found->violations, found->violations}, 0, "violations");
 
-    struct buffer text = {0};
+    struct buffer text = {};
     bool is_one = found->earlier == later;
     buffer_printf(&text, "%s the rule %s:\n", is_one ? "This report breaks" : "These reports break",
                   log_rules[rule].name);
-    print_states(s->facts, rows, NULL, is_one ? 1 : 2, &text);
+    print_states(s->facts, rows, nullptr, is_one ? 1 : 2, &text);
     out.explanation = (char *)text.data;
     return out;
 }
@@ -70,7 +70,7 @@ static struct check_result terms_result(const struct rule_search *s) {
 /* Returns the result if no rule is broken. A line that harrow could not read may have shown a violation. */
 static struct check_result describe_evidence(const struct rule_search *s, uint32_t rules) {
     const struct node_states *all = &s->facts->states.reported;
-    struct buffer names = {0};
+    struct buffer names = {};
     uint64_t tests = 0;
     EACH_PLACE(rule, rules) {
         if (s->found[rule].judged) buffer_printf(&names, "%s%s", names.size ? ", " : "", log_rules[rule].name);
@@ -118,7 +118,7 @@ struct rule_results log_rules_check(const struct facts *f) {
     const struct node_states *all = &f->states.reported;
     const uint32_t leader_rule = 1u << RULE_ONE_LEADER;
     uint32_t others = f->states.rules & first_nodes(LOG_RULES) & ~leader_rule;
-    struct rule_results out = {0};
+    struct rule_results out = {};
     if (!f->states.rules) return out;
 
     struct rule_search s = {f, all->list, all->count, xcalloc(all->count + 1, sizeof *s.contexts)};

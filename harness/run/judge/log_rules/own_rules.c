@@ -50,14 +50,14 @@ static struct promised *durable_of(struct walk *w, const struct node_state *x) {
     uint64_t *at = map64_put(&w->durable_indices, hash_mix(x->log, x->node), &is_new);
     if (is_new) {
         ARRAY_ROOM(w->durable, w->durable_count, w->durable_capacity);
-        w->durable[ *at = w->durable_count++] = (struct promised){0};
+        w->durable[ *at = w->durable_count++] = (struct promised){};
     }
     return &w->durable[*at];
 }
 
 /* The other source may already have reported from the present start, and that need not be earlier than this report. */
 static struct said from_earlier_start(struct said durable, const struct node_state *x) {
-    return durable.by && durable.by->life < x->life ? durable : (struct said){0};
+    return durable.by && durable.by->life < x->life ? durable : (struct said){};
 }
 
 static void begin_series(struct walk *w, struct memory *m, const struct node_state *x) {
@@ -65,7 +65,7 @@ static void begin_series(struct walk *w, struct memory *m, const struct node_sta
     if (x->from_ns >= w->forgets_ns[x->node]) return;
     m->own = (struct promised){from_earlier_start(durable->term, x), from_earlier_start(durable->vote, x),
                                from_earlier_start(durable->committed, x)};
-    if (m->own.committed.by && m->own.committed.by->epoch != x->epoch) m->own.committed = (struct said){0};
+    if (m->own.committed.by && m->own.committed.by->epoch != x->epoch) m->own.committed = (struct said){};
 }
 
 static const char *restart_between(struct said old, const struct node_state *x) {
@@ -132,7 +132,7 @@ static void test_commit_as_leader(struct rule_search *s, struct said *old, const
 
 static void test_peer(struct walk *w, struct said *match, const struct node_state *x, const struct peer_progress *p) {
     struct rule_search *s = w->search;
-    if (match->term != x->term || x->to_ns >= w->forgets_ns[p->node]) *match = (struct said){0};
+    if (match->term != x->term || x->to_ns >= w->forgets_ns[p->node]) *match = (struct said){};
     struct said old = *match;
     if (p->has_match) *match = (struct said){x, p->match, x->term};
     if (p->has_match && old.by)

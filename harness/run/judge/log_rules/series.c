@@ -35,7 +35,7 @@ static void find_certain_roles(struct rule_search *s) {
  *
  * The field is_steady marks a confirmed answer. A log line describes one instant, so it is always confirmed. */
 void find_series(struct rule_search *s) {
-    struct map64 latest = {0}; /* by series: the index of its last report so far */
+    struct map64 latest = {}; /* by series: the index of its last report so far */
     for (size_t i = 0; i < s->count; i++) {
         const struct node_state *x = &s->states[i];
         struct state_context *context = &s->contexts[i];

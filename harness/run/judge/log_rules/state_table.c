@@ -76,13 +76,13 @@ static void print_row(const struct facts *f, const struct node_state *x, const i
 
 void print_states(const struct facts *f, const struct node_state *rows, const struct phrase *remarks, size_t count,
                   struct buffer *out) {
-    int widths[STATE_FIELDS] = {0};
+    int widths[STATE_FIELDS] = {};
     for (const struct node_state *x = rows; x < rows + count; x++)
         EACH_PLACE(field, x->given & first_nodes(STATE_FIELDS)) {
             size_t width = MAX(strlen(show_field(f, x, field).text), strlen(state_field_names[field]));
             widths[field] = MAX(widths[field], (int)width);
         }
-    print_row(f, NULL, widths, "", out);
+    print_row(f, nullptr, widths, "", out);
     for (size_t i = 0; i < count; i++) print_row(f, &rows[i], widths, remarks ? remarks[i].text : "", out);
 }
 
@@ -131,7 +131,7 @@ static struct phrase describe_downtime(const struct history *h, const struct nod
 
 void append_node_states(const struct facts *f, struct check_result *violation) {
     const struct node_states *all = &f->states.reported;
-    struct node_state rows[NODES_MAX] = {0};
+    struct node_state rows[NODES_MAX] = {};
     uint64_t time_ns = time_of_violation(f->history, violation);
     for (size_t i = 0; i < all->count && time_ns != UINT64_MAX; i++)
         if (all->list[i].from_ns <= time_ns) update_row(&rows[all->list[i].node], &all->list[i]);
@@ -142,7 +142,7 @@ void append_node_states(const struct facts *f, struct check_result *violation) {
     struct phrase remarks[NODES_MAX];
     for (size_t i = 0; i < count; i++) remarks[i] = describe_downtime(f->history, &rows[i], time_ns);
 
-    struct buffer text = {0};
+    struct buffer text = {};
     if (violation->explanation && *violation->explanation) buffer_printf(&text, "%s", violation->explanation);
     if (text.size && text.data[text.size - 1] != '\n') buffer_printf(&text, "\n");
     buffer_printf(&text, "What the nodes had last reported at %.3f s:\n", ns_to_seconds(time_ns));
@@ -167,11 +167,11 @@ static void keep_latest(struct node_state rows[STATES_SHOWN_MAX], size_t *count,
 void print_states_before(const struct facts *f, const struct check_result *violation, struct buffer *out) {
     const struct node_states *all = &f->states.reported;
     uint64_t time_ns = time_of_violation(f->history, violation);
-    size_t left[NODES_MAX] = {0}, count = 0;
+    size_t left[NODES_MAX] = {}, count = 0;
     for (size_t i = 0; i < all->count && time_ns != UINT64_MAX; i++)
         left[all->list[i].node] += all->list[i].from_ns <= time_ns;
 
-    struct node_state latest[NODES_MAX] = {0}, rows[STATES_SHOWN_MAX];
+    struct node_state latest[NODES_MAX] = {}, rows[STATES_SHOWN_MAX];
     for (size_t i = 0; i < all->count; i++) {
         const struct node_state *x = &all->list[i];
         if (!left[x->node] || x->from_ns > time_ns) continue;
@@ -180,5 +180,5 @@ void print_states_before(const struct facts *f, const struct check_result *viola
         if (--left[x->node] < 2 || changes_role_or_term(&before, &latest[x->node]))
             keep_latest(rows, &count, latest[x->node]);
     }
-    if (count) print_states(f, rows, NULL, count, out);
+    if (count) print_states(f, rows, nullptr, count, out);
 }

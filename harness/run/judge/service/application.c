@@ -111,7 +111,7 @@ struct subject subject_of(const struct facts *f, const struct service_check *k, 
 }
 
 static struct check_result judge_each_service(const struct facts *f, const struct service_check *k) {
-    struct parts parts = {0};
+    struct parts parts = {};
     EACH_SERVICE(s, &f->application) {
         if (!is_selected(s, k)) continue;
         /* `status` need not tell roles, so only the run shows whether a service has one leader. */
@@ -173,7 +173,7 @@ static struct check_result judge_each_service(const struct facts *f, const struc
  *| harrow refers to nodes by name, as in the file `app-2/log` or in `harrow replay --debug app-2`. Only exported
  *| histories and the run database number the nodes, in the order of `services`. */
 void service_judge(const struct facts *f, const struct service_check *k, struct check_result *out) {
-    const struct service *named = k->service ? service_named(&f->application, k->service) : NULL;
+    const struct service *named = k->service ? service_named(&f->application, k->service) : nullptr;
     if (!f->application.count) {
         *out = judge_groups(f, k);
     } else if (judges_replicas(k)) {

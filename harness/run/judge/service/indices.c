@@ -44,8 +44,8 @@ static struct index_sample *index_samples(const struct timeline *t, const struct
                                           struct check_result *out) {
     const struct history *h = t->facts->history;
     const struct service_facts *service = &t->facts->service;
-    struct index_sample *all = NULL;
-    struct roles roles = {0};
+    struct index_sample *all = nullptr;
+    struct roles roles = {};
     size_t capacity = 0;
     uint32_t at_zero = nodes_at_zero(t->facts);
     *count = 0;
@@ -122,7 +122,7 @@ void judge_lag(const struct timeline *t, const struct service_check *k, struct c
     struct index_sample *all = index_samples(t, k, &count, out);
     if (!all) return;
 
-    struct lag certain = {0}, possible = {0};
+    struct lag certain = {}, possible = {};
     for (const struct index_sample *s = all; s < all + count; s++) {
         const struct period *p = s->period;
         bool compares = false;
@@ -311,7 +311,7 @@ void judge_catches_up(const struct timeline *t, const struct service_check *k, s
     size_t count;
     struct index_sample *all = index_samples(t, k, &count, out);
     if (!all) return;
-    struct catching_up c = {0};
+    struct catching_up c = {};
     uint32_t reporting = 0;
     for (size_t i = 0; i < count; i++) reporting |= all[i].reporting;
     for (uint8_t node = 0; node < t->facts->nodes; node++) {

@@ -39,7 +39,7 @@ struct successions {
 
 static struct successions find_successions(const struct timeline *t) {
     const struct service_facts *s = &t->facts->service;
-    const struct role_span *previous[NODES_MAX] = {NULL};
+    const struct role_span *previous[NODES_MAX] = {};
     struct successions all = {UINT64_MAX};
     for (const struct role_span *r = s->roles; r < s->roles + s->roles_count && r->from_ns < t->facts->end_ns; r++) {
         const struct role_span *before = previous[r->node];
@@ -58,8 +58,8 @@ struct writes {
 };
 
 static struct writes find_writes(const struct service_facts *s, const struct subject *subject) {
-    struct writes w = {0};
-    struct request_cursor cursor = {0};
+    struct writes w = {};
+    struct request_cursor cursor = {};
     for (const struct request *r; (r = next_sent_request(s, &cursor));) {
         if (r->class != REQUEST_WRITE || !is_for_subject(subject, r)) continue;
         times_add(&w.sent, r->sent_ns);
@@ -102,8 +102,8 @@ static struct longest_wait longest_vacancy(const struct timeline *t, uint64_t fi
                                            struct diagnosis *whole) {
     const struct facts *f = t->facts;
     struct writes writes = find_writes(&f->service, t->subject);
-    struct longest_wait longest = {0};
-    struct roles roles = {0};
+    struct longest_wait longest = {};
+    struct roles roles = {};
     uint64_t led_until_ns = first_ns, maybe_led_until_ns = 0;
     uint64_t owed_ns = 0;    /* for how long a leader has been owed since led_until_ns */
     uint64_t overdue_ns = 0; /* when the wait since then first passed the limit */
@@ -209,13 +209,13 @@ static bool follows_quiet_time(const struct facts *f, uint64_t quiet_ns, uint64_
  * the system may number its terms with gaps. A term of 0 means that no node has reported one yet. */
 static struct elections count_elections(const struct timeline *t, uint64_t quiet_ns, uint64_t allowed) {
     const struct facts *f = t->facts;
-    const struct role_span *r = f->service.roles, *end = r + f->service.roles_count, *previous[NODES_MAX] = {NULL};
-    struct elections e = {0};
+    const struct role_span *r = f->service.roles, *end = r + f->service.roles_count, *previous[NODES_MAX] = {};
+    struct elections e = {};
     uint64_t term = 0, since_ns = 0; /* just after the previous election */
     uint32_t leaders = 0;            /* the nodes that last began to lead */
     uint64_t led_term = 0;           /* their highest term */
     while (r < end && r->from_ns < f->end_ns) {
-        const struct role_span *election = NULL;
+        const struct role_span *election = nullptr;
         uint32_t new_leaders = 0;
         uint64_t new_led_term = 0, old_term = term;
         bool was_led = e.leaders > 0;
@@ -261,7 +261,7 @@ static uint64_t unreported_elections(const struct timeline *t, uint64_t quiet_ns
     uint64_t last_ns = f->end_ns - 1, later_term = term;
     if (!f->exits.has_target_file || (quiet_ns && !follows_quiet_time(f, quiet_ns, last_ns))) return 0;
 
-    struct roles roles = {0};
+    struct roles roles = {};
     roles_advance(&roles, f, last_ns);
     bool has_exact_terms = !f->application.count && f->states.rules >> RULE_ONE_LEADER & 1;
     uint32_t members = period_at(t, last_ns)->members & t->subject->nodes;
@@ -322,7 +322,7 @@ void judge_stable_leader(const struct timeline *t, const struct service_check *k
         result_caveat(out, "the rise of the term allows for up to %lu", e.count.greatest);
     if (unreported) result_caveat(out, "a node was silent or had no leader when the workload ended");
     if (lacks_terms) result_note(out, NOTE_NO_TERMS, "no node reports a term, so only a change of the leader counts");
-    explain_range(f, 0, f->end_ns, NULL, out);
+    explain_range(f, 0, f->end_ns, nullptr, out);
     if (!e.leaders) service_not_exercised(out, "no node reported itself as the leader before the workload ended");
     if (k->quiet_ns && !has_quiet_time(f, k->quiet_ns))
         service_not_exercised(out, "the main phase had no %.14g s without a fault", ns_to_seconds(k->quiet_ns));

@@ -99,7 +99,7 @@ static bool has_delivery(const struct owed *o, const struct request *all, size_t
 static struct evidence find_evidence(const struct owed *o, uint8_t class) {
     const struct facts *f = o->timeline->facts;
     const struct service_facts *s = &f->service;
-    struct evidence e = {0};
+    struct evidence e = {};
     for (const struct interval *whole = o->intervals; whole < o->end && whole->from_ns < f->end_ns; whole++) {
         struct interval i = {whole->from_ns, MIN(whole->to_ns, f->end_ns)};
         bool served = has_delivery(o, s->requests, s->requests_count, class, i) ||
@@ -243,7 +243,7 @@ void judge_majority_serves(const struct timeline *t, const struct service_check 
     else
         describe_outage(&owed, *w, show("the healthy majority (%s)", node_names_of(w->nodes & named).text).text,
                         e.unknown
-                            ? NULL
+                            ? nullptr
                             : "the clients asked it too rarely to tell, or turned to another node, such as a lost "
                               "primary; use more clients, a higher rate, or client = { pinned = \"side\" }",
                         out);

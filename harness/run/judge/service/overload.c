@@ -199,12 +199,12 @@ static double rounded_seconds(uint64_t time_ns) {
 static char *explain_collapse(const struct timeline *t, const struct due_operations *d, uint64_t end_ns) {
     const struct history *h = t->facts->history;
     struct retries retries = retries_of(h);
-    struct buffer text = {0};
+    struct buffer text = {};
     buffer_printf(&text, "%-18s %9s %9s %9s\n", "per second", "offered", "useful", "retries");
 
     uint64_t step_ns = nice_step(end_ns, ROWS_MAX);
     uint64_t first_ns = next_disturbance(t, 0).start_ns;
-    struct span when = {0};
+    struct span when = {};
     for (uint64_t from_ns = 0; from_ns < end_ns; from_ns = when.end_ns) {
         when = (struct span){from_ns, MIN((from_ns / step_ns + 1) * step_ns, end_ns)};
         if (from_ns < first_ns) when.end_ns = MIN(when.end_ns, first_ns); /* to show the baseline alone */

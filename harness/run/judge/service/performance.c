@@ -57,7 +57,7 @@ static uint64_t slow_start_ns(const struct facts *f) {
 uint64_t start_end_ns(const struct facts *f) {
     uint64_t end_ns = history_start_ns(f->history, load_end_ns(f));
     uint64_t limit_ns = MIN(history_start_limit_ns(f->history, load_end_ns(f)), first_fault_ns(f));
-    bool failed[REQUEST_OTHER + 1] = {0}, works[REQUEST_OTHER + 1] = {[REQUEST_OTHER] = true};
+    bool failed[REQUEST_OTHER + 1] = {}, works[REQUEST_OTHER + 1] = {[REQUEST_OTHER] = true};
     for (size_t i = 0; i < f->service.requests_count && f->service.requests[i].sent_ns < limit_ns; i++) {
         const struct request *r = &f->service.requests[i];
         if (works[r->class]) continue;
@@ -69,10 +69,11 @@ uint64_t start_end_ns(const struct facts *f) {
 
 /* Explains an unknown verdict that has no reason yet, or that lateness may have caused. */
 static void explain_rest(const struct facts *f, struct check_result *out) {
-    explain_range(
-        f, 0, UINT64_MAX,
-        out->reason ? NULL : "only operations that waited for the cluster to start miss the limit; set a longer --time",
-        out);
+    explain_range(f, 0, UINT64_MAX,
+                  out->reason
+                      ? nullptr
+                      : "only operations that waited for the cluster to start miss the limit; set a longer --time",
+                  out);
 }
 
 /* Returns the spans from start_ns on that the check's `when`, `from` and `to` select.
@@ -345,7 +346,7 @@ static struct percentile_limit limit_result(const struct service_check *k, const
 /* Returns the most requests that one of the limits left out. */
 static uint64_t judge_percentiles(const struct timeline *t, const struct service_check *k,
                                   const struct due_operations *d, const struct latencies *l, struct check_result *out) {
-    struct measurement untested = {0};
+    struct measurement untested = {};
     uint64_t left_out = 0;
     out->limits = xcalloc(k->percentiles_count, sizeof *out->limits);
     for (const struct latency_limit *limit = k->percentiles; limit < k->percentiles + k->percentiles_count; limit++) {
@@ -370,7 +371,7 @@ static uint64_t judge_percentiles(const struct timeline *t, const struct service
 }
 
 static void name_operations(const struct history *h, struct check_result *out) {
-    struct buffer names = {0};
+    struct buffer names = {};
     for (uint32_t f = 0; f < OP_CUSTOM + h->custom_count; f++) {
         uint32_t op = 0;
         while (op < h->count && (h->f[op] != f || !history_is_load(h, op))) op++;
@@ -384,7 +385,7 @@ static void name_operations(const struct history *h, struct check_result *out) {
 static void locate_slow_requests(const struct facts *f, const struct service_check *k, const struct due_operations *d,
                                  struct check_result *out) {
     uint64_t limit_ns = (uint64_t)llround(1e9 * out->measured.limit);
-    struct trials all = {0};
+    struct trials all = {};
     for (const struct due_operation *r = d->ops; r < d->ops + d->count; r++)
         trials_add(&all, (struct trial){r->due_ns, r->count, r->latency_ns > limit_ns});
     out->diagnosis = locate_misses(f, TROUBLE_SLOW, limit_ns, &all);
@@ -398,7 +399,7 @@ void judge_latency(const struct timeline *t, const struct service_check *k, stru
                                       (struct span){0, UINT64_MAX}, PHASE_INTERVAL);
     const struct latency_limit *end = k->percentiles + (l.count ? k->percentiles_count : 0);
 
-    struct buffer text = {0};
+    struct buffer text = {};
     for (const struct latency_limit *limit = k->percentiles; limit < end; limit++)
         describe_percentile(latencies_percentile(&l, 10 * limit->percent), *limit, &text);
     buffer_printf(&text, "%s ", l.count ? show("of %lu", l.count).text : "no");
@@ -434,7 +435,7 @@ static bool counts_answer(const struct spans *spans, uint64_t start_ns, uint64_t
 
 static struct successes count_successes(const struct timeline *t, const struct due_operations *d,
                                         const struct spans *spans, uint64_t start_ns) {
-    struct successes n = {0};
+    struct successes n = {};
     for (const struct due_operation *r = d->ops; r < d->ops + d->count; r++) {
         bool ok = r->answered && t->facts->history->status[r->op] == OP_OK, untried = r->op == UNSENT && !r->hopeless;
         if (ok && counts_answer(spans, start_ns, r->due_ns + r->latency_ns)) n.seen++;
@@ -550,7 +551,7 @@ static struct diagnosis locate_low_rates(const struct facts *f, const struct ser
         if (r->answered && f->history->status[r->op] == OP_OK && spans_contain(spans, r->due_ns + r->latency_ns))
             successes[(r->due_ns + r->latency_ns) / step_ns]++;
 
-    struct trials all = {0};
+    struct trials all = {};
     for (uint64_t at_ns = 0; at_ns < f->end_ns; at_ns += step_ns) {
         uint64_t judged_ns = overlap_ns(spans, at_ns, at_ns + step_ns), count = successes[at_ns / step_ns];
         if (2 * judged_ns >= step_ns)
@@ -626,7 +627,7 @@ static struct outcomes count_outcomes(const struct timeline *t, const struct ser
                                       const struct spans *spans, uint64_t start_ns) {
     const struct history *h = t->facts->history;
     uint64_t started_ns = slow_start_ns(t->facts), ordinary_ns = ordinary_wait_ns(t->facts, k, spans, start_ns);
-    struct outcomes n = {0};
+    struct outcomes n = {};
     for (const struct request *r = t->facts->service.requests;
          r < t->facts->service.requests + t->facts->service.requests_count; r++) {
         if (r->ended_ns == UINT64_MAX) continue;

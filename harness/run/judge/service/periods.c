@@ -202,7 +202,7 @@ static uint32_t dead_nodes(struct sweep *s, const struct period *p) {
  * not paused can lead, since it may hold a lease. */
 static void apply_faults(const struct sweep *s, struct period *p) {
     const struct facts *f = s->facts;
-    uint32_t wrong_clocks = 0, cut[NODES_MAX] = {0};
+    uint32_t wrong_clocks = 0, cut[NODES_MAX] = {};
     bool has_destroyed = false;
     p->faulty = s->active_count > 0;
     for (uint32_t i = 0; i < s->active_count; i++) {
@@ -273,7 +273,7 @@ static bool is_new_work(const struct sweep *s, const struct period *before, cons
  * A node or link was damaged at some point since from_ns exactly if its latest damage ended after from_ns. So one
  * time for each of them replaces a walk through the earlier periods. */
 static bool has_lasting_majority(const struct sweep *s, const struct period *p, uint64_t from_ns) {
-    struct damage d = {0};
+    struct damage d = {};
     for (uint32_t node = 0; node < s->facts->nodes; node++) {
         d.nodes |= (uint32_t)(s->node_damaged_ns[node] > from_ns) << node;
         for (uint32_t peer = 0; peer < s->facts->endpoints; peer++)
@@ -349,7 +349,7 @@ struct timeline timeline_of(const struct facts *f, const struct subject *subject
     uint64_t *times = boundaries_of(&s, &count);
     struct timeline t = {f, .periods = xmalloc(count * sizeof *t.periods), .subject = subject};
     s.stretch = t.end = t.periods;
-    struct request_cursor cursor = {0};
+    struct request_cursor cursor = {};
     for (const struct request *r; (r = next_sent_request(&f->service, &cursor));)
         if (r->ok && r->class == REQUEST_WRITE && is_for_subject(subject, r)) times_add(&s.writes, r->ended_ns);
 

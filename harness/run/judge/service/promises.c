@@ -37,14 +37,14 @@ static bool can_have_minority(const struct facts *f, const struct subject *subje
 }
 
 const char *why_unsuited(const struct facts *f, const struct subject *subject, const struct service_check *k) {
-    if (!k->optional || subject->failover_ns) return NULL;
+    if (!k->optional || subject->failover_ns) return nullptr;
     if (k->kind == SERVICE_MINORITY_REFUSES && f->service.declared.count)
-        return can_have_minority(f, subject) ? NULL : "each node is a quorum by itself";
+        return can_have_minority(f, subject) ? nullptr : "each node is a quorum by itself";
 
     if (!is_about_failover(k) || !f->service.assumed_failover_ns)
         return "it is optional, and the target file has no `failover`";
     if (k->kind == SERVICE_NEW_LEADER && !can_lose_any_node(f, subject)) return "nothing replaces the leader";
-    return NULL;
+    return nullptr;
 }
 
 static uint32_t nodes_that_led(const struct facts *f, const struct subject *subject) {

@@ -127,8 +127,8 @@ static struct service_check with_limit(const struct facts *f, const struct subje
 
 struct owed_time service_owed_between(const struct facts *f, const struct service_check *k, uint8_t group,
                                       uint64_t from_ns, uint64_t to_ns) {
-    struct subject subject = f->application.count ? subject_of(f, k, NULL) : subject_of_group(f, k, group);
-    if (why_unsuited(f, &subject, k)) return (struct owed_time){0};
+    struct subject subject = f->application.count ? subject_of(f, k, nullptr) : subject_of_group(f, k, group);
+    if (why_unsuited(f, &subject, k)) return (struct owed_time){};
     struct service_check limited = with_limit(f, &subject, *k);
     struct timeline t = timeline_of(f, &subject, limited.limit_ns);
     struct owed owed = owed_of(&t, &limited);
@@ -152,7 +152,7 @@ struct check_result judge_subject(const struct facts *f, const struct service_ch
     kinds[k->kind].judge(&t, &limited, &out);
     free(t.periods);
     review_failover(f, subject, k, &out);
-    if (out.verdict != VERDICT_UNKNOWN) out.reason = NULL;
+    if (out.verdict != VERDICT_UNKNOWN) out.reason = nullptr;
     if (out.verdict == VERDICT_INVALID) result_cause(&out, kinds[k->kind].cause, "");
     return out;
 }
@@ -206,7 +206,7 @@ struct check_result parts_result(struct parts *p, const struct service_check *k,
     if (p->details.size && out.verdict != VERDICT_INVALID) {
         service_describe(&out, "%s", (char *)p->details.data);
         free(out.caveats); /* they are no longer the end of the detail */
-        out.caveats = NULL;
+        out.caveats = nullptr;
     }
     buffer_free(&p->details);
     out.weakened |= p->weakened;

@@ -56,7 +56,7 @@ const struct request *next_sent_request(const struct service_facts *s, struct re
     bool has_request = c->requests < s->requests_count, has_call = c->last_calls < s->last_calls_count;
     if (has_call && (!has_request || s->last_calls[c->last_calls].sent_ns < s->requests[c->requests].sent_ns))
         return &s->last_calls[c->last_calls++];
-    return has_request ? &s->requests[c->requests++] : NULL;
+    return has_request ? &s->requests[c->requests++] : nullptr;
 }
 
 static void add_tries(struct tries *all, const struct request *r, const struct request_try *first, size_t count,
@@ -81,10 +81,10 @@ static struct tries gather_tries(const struct timeline *t) {
         size_t first = next;
         while (next < s->tries_count && s->tries[next].request == i) next++;
         if (is_for_subject(t->subject, &s->requests[i]))
-            add_tries(&all, &s->requests[i], next > first ? &s->tries[first] : NULL, next - first, false);
+            add_tries(&all, &s->requests[i], next > first ? &s->tries[first] : nullptr, next - first, false);
     }
     for (size_t i = 0; i < s->last_calls_count; i++)
-        if (is_for_subject(t->subject, &s->last_calls[i])) add_tries(&all, &s->last_calls[i], NULL, 0, true);
+        if (is_for_subject(t->subject, &s->last_calls[i])) add_tries(&all, &s->last_calls[i], nullptr, 0, true);
     if (s->tries_count || s->last_calls_count)
         qsort(all.first, (size_t)(all.end - all.first), sizeof *all.first, order_tries);
     return all;
@@ -227,7 +227,7 @@ static struct owed_wait measure_wait(const struct search *s, struct tries tries,
     const struct owed *owed = s->owed;
     struct owed_wait w = {
         .from_ns = UINT64_MAX, .op = tries.first->request->op, .class = missing_class(s->view, tries)};
-    struct interval proven = {0};
+    struct interval proven = {};
     for (const struct interval *i = owed_after(owed, wait.from_ns); i < owed->end && i->from_ns < wait.to_ns; i++) {
         struct interval part = {MAX(i->from_ns, wait.from_ns), MIN(i->to_ns, wait.to_ns)};
         assert(part.from_ns <= part.to_ns);
@@ -349,7 +349,7 @@ static bool search_view(const struct owed *owed, struct tries all, struct view v
  * which gives the upper bound. With them, they are as short as they can have been. */
 struct outages find_outages(const struct owed *owed) {
     struct tries all = gather_tries(owed->timeline);
-    struct outages out = {0};
+    struct outages out = {};
     bool has_mismatches = false;
     for (const struct seen_try *try = all.first; try < all.end; try++) has_mismatches |= is_mismatch(try->request);
 
@@ -382,7 +382,7 @@ static struct diagnosis outage_around(const struct owed *owed, struct tries all,
     while (tries.first < tries.end && tries.first->start_ns < served_ns) tries.first++;
     while (tries.first < tries.end && tries.end[-1].start_ns >= answer_ns) tries.end--;
 
-    struct diagnosis d = {0};
+    struct diagnosis d = {};
     if (answer_ns >= w->to_ns && tries.first < tries.end) {
         struct interval wait = {tries.first->start_ns, MAX(watched_until_ns(&s, tries, answer_ns), w->to_ns)};
         d = (struct diagnosis){TROUBLE_OUTAGE, served_ns, wait.to_ns, MIN(wait.from_ns, w->from_ns),
@@ -399,7 +399,7 @@ static struct diagnosis outage_around(const struct owed *owed, struct tries all,
 struct diagnosis whole_outage(const struct owed *owed, struct owed_wait *w) {
     struct tries all = gather_tries(owed->timeline);
     struct diagnosis found[VIEWS];
-    uint32_t ops[VIEWS] = {0};
+    uint32_t ops[VIEWS] = {};
     size_t best = VIEWS;
     for (size_t i = VIEWS; i-- > 0;) {
         found[i] = outage_around(owed, all, views[i], w, &ops[i]);
@@ -419,7 +419,7 @@ struct diagnosis whole_outage(const struct owed *owed, struct owed_wait *w) {
 uint64_t proven_outage_after_faults_ns(const struct facts *f) {
     if (f->tests.is_workload) return 0; /* a command may just be slow; the check `tests` has its limit */
 
-    struct timeline t = {f, .subject = &(struct subject){0}}; /* this check needs no periods */
+    struct timeline t = {f, .subject = &(struct subject){}}; /* this check needs no periods */
     struct owed owed = {&t, &(struct service_check){SERVICE_AVAILABLE, .limit_ns = f->recovery.limit_ns}};
     struct tries all = gather_tries(&t), wait = all;
     uint64_t healed_ns = f->recovery.healed_ns, previous_ns = 0, answer_ns = UINT64_MAX, least_ns = 0;

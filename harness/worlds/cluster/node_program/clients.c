@@ -137,8 +137,8 @@ static void on_topology_reply(struct node_programs *np, const struct message *re
 }
 
 void rpc_clients_receive(struct node_programs *np, const struct message *message) {
-    unsigned long slot = strtoul(message->dest + 1, NULL, 10) - 1;
-    struct rpc_client *client = slot < np->cluster->config.clients ? &np->clients[slot] : NULL;
+    unsigned long slot = strtoul(message->dest + 1, nullptr, 10) - 1;
+    struct rpc_client *client = slot < np->cluster->config.clients ? &np->clients[slot] : nullptr;
     json_int_t id = json_integer_at(message->body, "in_reply_to");
     bool of_setup = strcmp(message->dest, INIT_CLIENT) == 0;
     if (id < 1 || id > (of_setup ? TOPOLOGY_ID : client ? client->sent : 0)) {
@@ -151,7 +151,7 @@ void rpc_clients_receive(struct node_programs *np, const struct message *message
             json_decref(outcome.result);
             outcome = (struct rpc_outcome){OP_INFO, .malformed = true, .reason = outcome.reason};
         }
-        char *request = outcome.malformed ? json_dumps(client->call.body, JSON_ENSURE_ASCII) : NULL;
+        char *request = outcome.malformed ? json_dumps(client->call.body, JSON_ENSURE_ASCII) : nullptr;
         if (request) report_malformed(np, message, request, outcome.reason.text);
         free(request);
         end_operation(np, (uint32_t)slot, outcome,

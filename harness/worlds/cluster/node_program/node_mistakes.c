@@ -54,7 +54,7 @@ static int check_interpreter(const char *path, char *line, struct error *e) {
     line[strcspn(line, "\n")] = 0;
     if (strchr(line, '\r'))
         return error_set(e, "%s has the line ends of Windows (CRLF), which break its #! line; use dos2unix", path);
-    char *rest = NULL, *name = strtok_r(line + 2, " \t", &rest);
+    char *rest = nullptr, *name = strtok_r(line + 2, " \t", &rest);
     if (name && access(name, X_OK) == 0) return 0;
     return error_set(e, "the #! line of %s names the interpreter \"%s\", which this machine does not have", path,
                      name ? name : "");
@@ -91,7 +91,7 @@ static void add_last_lines(const struct node_programs *np, uint8_t node, struct 
 static void end_run(struct node_programs *np, uint8_t node, bool certain, const char *text, struct bytes line) {
     struct world *w = &np->cluster->world;
     if (w->activity.mistake.text) return;
-    struct buffer lines = {0};
+    struct buffer lines = {};
     add_last_lines(np, node, &lines);
     bool cut = line.size > QUOTE_BYTES_MAX;
     w->activity.mistake = (struct node_mistake){
@@ -105,7 +105,7 @@ static void end_run(struct node_programs *np, uint8_t node, bool certain, const 
 }
 
 void mistake_in_reply(struct node_programs *np, uint8_t node, const char *text) {
-    end_run(np, node, true, text, (struct bytes){0});
+    end_run(np, node, true, text, (struct bytes){});
 }
 
 static char *describe_bad_json(struct bytes line) {
@@ -129,7 +129,7 @@ static char *describe_bad_json(struct bytes line) {
 }
 
 static char *describe_bad_fields(struct bytes line) {
-    json_t *json = json_loadb((const char *)line.data, line.size, JSON_ALLOW_NUL, NULL);
+    json_t *json = json_loadb((const char *)line.data, line.size, JSON_ALLOW_NUL, nullptr);
     const char *lacks = !json_is_string(json_object_get(json, "src"))    ? "string \"src\""
                         : !json_is_string(json_object_get(json, "dest")) ? "string \"dest\""
                                                                          : "object \"body\"";
@@ -170,7 +170,7 @@ void mistakes_on_stop(struct node_programs *np, uint8_t node) {
     const struct node *n = &np->cluster->node[node];
     if (!*n->ended || had_faults(np)) return;
     char *text = xformat("%s%s", n->ended, n->exited_with_0 ? ". A node must keep reading its standard input" : "");
-    end_run(np, node, true, text, (struct bytes){0});
+    end_run(np, node, true, text, (struct bytes){});
     free(text);
 }
 
@@ -267,7 +267,7 @@ void mistakes_watch(struct node_programs *np) {
 }
 
 static bool is_standstill(const struct history *h, const struct sample *s) {
-    json_t *finding = s->kind == SAMPLE_FINDING ? json_loads(history_text(h, s->text), 0, NULL) : NULL;
+    json_t *finding = s->kind == SAMPLE_FINDING ? json_loads(history_text(h, s->text), 0, nullptr) : nullptr;
     bool found = strcmp(json_text_at(finding, "kind"), history_finding_names[FINDING_STANDSTILL]) == 0;
     json_decref(finding);
     return found && s->node != NODE_NONE;
@@ -282,7 +282,7 @@ void mistakes_on_end(struct cluster *c) {
         if (is_standstill(h, &h->samples[i]) && !had_faults(np))
             end_run(np, h->samples[i].node, false,
                     "never waits; look for an endless loop, or allow more seconds with the setting compute_limit",
-                    (struct bytes){0});
+                    (struct bytes){});
     for (uint32_t op = 0; op < h->count; op++) served |= h->status[op] == OP_OK;
     for (uint8_t node = 0; node < c->config.nodes; node++) {
         if (!served) report_if_stuck(np, node, 2);

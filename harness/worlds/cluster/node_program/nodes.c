@@ -128,7 +128,7 @@ static int open_nodes(struct cluster *c, struct error *e) {
 
 static void close_nodes(struct cluster *c) {
     struct node_programs *np = node_programs_of(c);
-    if (c->host->ops->watch_calls) c->host->ops->watch_calls(c->host, -1, NULL);
+    if (c->host->ops->watch_calls) c->host->ops->watch_calls(c->host, -1, nullptr);
     c->host->ops->kill(c->host, UINT32_MAX, ALL_PROGRAMS); /* or their logs would complain of the closed pipes */
     for (uint8_t node = 0; node < c->config.nodes; node++) pipes_close(np, node);
     rpc_clients_close(np);

@@ -21,7 +21,7 @@ void replies_note_request(struct requested *r, const json_t *body) {
     size_t i;
     for (i = 0; i < sizeof fields / sizeof *fields; i++) {
         value = json_object_get(body, fields[i]);
-        r->writes |= value != NULL;
+        r->writes |= value != nullptr;
         r->other_shapes |= !is_plain(value);
     }
     json_array_foreach(json_object_get(body, "txn"), i, value) {
@@ -84,7 +84,7 @@ int replies_check(struct node_programs *np, const struct rpc_client *client, con
     const struct requested *r = &np->requested;
     const json_t *body = client->call.body, *listed = json_object_get(reply, "offsets");
     /* A commit of the final phase may overlap a request for the offsets, so it proves no loss. */
-    json_t *committed = is_commit(body) && !is_final(np, client) ? json_object_get(body, "offsets") : NULL, *value;
+    json_t *committed = is_commit(body) && !is_final(np, client) ? json_object_get(body, "offsets") : nullptr, *value;
     const char *key;
     size_t i;
     json_object_foreach(committed, key, value) {

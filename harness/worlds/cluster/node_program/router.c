@@ -52,7 +52,7 @@ static void push(struct router *r, struct heap *h, uint64_t time_ns, struct mess
 static struct message *message_copy(struct router *r, const struct message *original) {
     struct message *message = xmalloc(sizeof *message);
     *message = *original;
-    message->line = (struct buffer){0};
+    message->line = (struct buffer){};
     buffer_append(&message->line, original->line.data, original->line.size);
     json_incref(message->json);
     r->bytes += message->line.size;
@@ -139,7 +139,7 @@ int router_link_fault(struct cluster *c, struct active_fault *f, bool begins, st
     struct router *r = node_programs_of(c)->router;
     if (begins) link_condition_begin(&f->spec.link, host_now_ns(c));
     struct heap held = r->held;
-    r->held = (struct heap){0};
+    r->held = (struct heap){};
     while (held.count) {
         struct message *message = pop(&held);
         struct link_condition condition = link_condition(c, message);
@@ -165,7 +165,7 @@ static const char *give_to_node(struct node_programs *np, const struct message *
     bool starting = (!p->initialized || p->lacks_topology) && np->cluster->start_ns && !is_setup(message) &&
                     !service_exists(message->src);
     if (!p->open || starting) return "down";
-    if (pipes_write(np, message->to, bytes_of(message->line.data, message->line.size))) return NULL;
+    if (pipes_write(np, message->to, bytes_of(message->line.data, message->line.size))) return nullptr;
     world_note(&np->cluster->world, NOTE_FULL_INPUT);
     return "its input is full";
 }
@@ -197,7 +197,7 @@ void router_on_timer(struct node_programs *np) {
     struct link_condition condition = link_condition(np->cluster, message);
     bool cut = condition.cut || message->sent_ns < condition.reset_ns;
     if (cut) count_loss(np->cluster, message);
-    arrive(np, message, cut ? "link cut or reset in flight" : NULL);
+    arrive(np, message, cut ? "link cut or reset in flight" : nullptr);
     message_free(np->router, message);
 }
 
@@ -240,7 +240,7 @@ static void send_message(struct node_programs *np, struct message message, struc
         fate = transmit(np, &message, condition);
     }
     trace_sent(np, &message, &fate);
-    if (is_setup(&message)) arrive(np, &message, NULL);
+    if (is_setup(&message)) arrive(np, &message, nullptr);
     buffer_free(&message.line);
 }
 
@@ -288,7 +288,7 @@ static void append_marked(struct json_token t, struct buffer *out) {
 
 /* Returns a copy of the text with ESCAPE_MARK. */
 static char *mark_escapes(const char *text) {
-    struct buffer out = {0};
+    struct buffer out = {};
     struct json_token t;
     for (struct bytes rest = bytes_str(text); json_next_token(&rest, &t);) append_marked(t, &out);
     buffer_append(&out, "", 1);
@@ -328,7 +328,8 @@ void router_send_to_copy(struct node_programs *np, uint8_t copy, const char *src
 
 static json_t *parse_line(struct bytes line, json_error_t *why) {
     char *text = xformat("%.*s", (int)line.size, (const char *)line.data);
-    char *marked = strstr(text, "\\u") ? mark_escapes(text) : NULL, *quoted = quote_big_numbers(marked ? marked : text);
+    char *marked = strstr(text, "\\u") ? mark_escapes(text) : nullptr,
+         *quoted = quote_big_numbers(marked ? marked : text);
     json_t *json = json_loads(quoted ? quoted : marked ? marked : text, JSON_ALLOW_NUL, why);
     free(marked);
     free(quoted);
@@ -338,8 +339,8 @@ static json_t *parse_line(struct bytes line, json_error_t *why) {
 
 void router_on_line(struct node_programs *np, uint8_t node, struct bytes line) {
     const struct router *r = np->router;
-    json_error_t why = {0};
-    json_t *json = memchr(line.data, 0, line.size) ? NULL : parse_line(line, &why);
+    json_error_t why = {};
+    json_t *json = memchr(line.data, 0, line.size) ? nullptr : parse_line(line, &why);
     struct message message = message_of(np, node, json);
     if (message.dest && message.to == NODE_NONE) np->cluster->world.activity.messages.servers++; /* sent, in vain */
     if (!json)

@@ -32,18 +32,18 @@ static const struct rpc {
     const char *argument, *result; /* the fields of the request and the reply that hold them, or NULL */
     const char *shape, *expected;  /* of the result; the latter in words */
 } rpcs[] = {
-    [READ_ANYTHING] = {"read", "read", NULL, "value", "*", "the value"},
-    [READ_NUMBER] = {"read", "read", NULL, "value", "i", "an integer"},
-    [READ_SET] = {"read", "read", NULL, "value", "[*", "a list"},
-    [READ_BROADCASTS] = {"read", "read", NULL, "messages", "[*", "a list"},
+    [READ_ANYTHING] = {"read", "read", nullptr, "value", "*", "the value"},
+    [READ_NUMBER] = {"read", "read", nullptr, "value", "i", "an integer"},
+    [READ_SET] = {"read", "read", nullptr, "value", "[*", "a list"},
+    [READ_BROADCASTS] = {"read", "read", nullptr, "messages", "[*", "a list"},
     {"echo", "echo", "echo", "echo", "*", "the value of the request"},
-    {"generate", "generate", NULL, "id", "*", "the new id"},
+    {"generate", "generate", nullptr, "id", "*", "the new id"},
     {"broadcast", "broadcast", "message"},
     {"set-add", "add", "element"},
     {"add", "add", "delta"},
     {"write", "write", "value"},
     {"cas", "cas"},
-    {"txn", "txn", NULL, "txn", "[[*", "the steps of the request, with the values that were read"},
+    {"txn", "txn", nullptr, "txn", "[[*", "the steps of the request, with the values that were read"},
     /* The calls of kafka come last, since they may also be the only step of a transaction. */
     {"send", "send", "msg", "offset", "i", "an integer"},
     {"poll", "poll", "offsets", "msgs", "{[p", "a map from keys to lists of [offset, message]"},
@@ -59,7 +59,7 @@ static const char *const definite_errors[] = {
 static const struct rpc *rpc_named(const char *f) {
     for (size_t i = 0; f && i < sizeof rpcs / sizeof *rpcs; i++)
         if (strcmp(rpcs[i].f, f) == 0) return &rpcs[i];
-    return NULL;
+    return nullptr;
 }
 
 static bool is_kafka(const struct rpc *rpc) {
@@ -79,7 +79,7 @@ static json_t *value_to_json(const struct history *h, struct value v) {
     for (uint32_t i = 0; i < v.size; i++) {
         if (json_array_append_new(list, value_to_json(h, h->pool[v.first + i])) == 0) continue;
         json_decref(list);
-        return NULL;
+        return nullptr;
     }
     return list;
 }
@@ -90,7 +90,7 @@ static json_t *key_for_node(json_t *key) {
     size_t size = strspn(digits, "0123456789");
     bool is_number =
         size > 0 && size < 10 && digits + size == text + json_string_length(key) && (*digits != '0' || size == 1);
-    return is_number ? json_integer(strtol(digits, NULL, 10)) : json_incref(key);
+    return is_number ? json_integer(strtol(digits, nullptr, 10)) : json_incref(key);
 }
 
 static json_t *element_or_null(const json_t *list, size_t i) {
@@ -154,7 +154,7 @@ int rpc_call_make(struct rpc_call *call, const struct history *h, const struct w
         return error_set(&refusal->reason, "not sent: a node program gets only integers, strings and lists of these");
     json_t *argument = value_to_json(h, op->argument),
            *key = value_to_json(h, (struct value){.kind = VALUE_STRING, .string = op->key});
-    const json_t *only = op->f == OP_TXN && json_array_size(argument) == 1 ? json_array_get(argument, 0) : NULL;
+    const json_t *only = op->f == OP_TXN && json_array_size(argument) == 1 ? json_array_get(argument, 0) : nullptr;
     const struct rpc *of_step = rpc_named(json_string_value(json_array_get(only, 0)));
     if (op->f == OP_TXN) call->steps = json_incref(argument);
     if (is_kafka(of_step)) call->rpc = of_step;
@@ -169,7 +169,7 @@ int rpc_call_make(struct rpc_call *call, const struct history *h, const struct w
 void rpc_call_free(struct rpc_call *call) {
     json_decref(call->body);
     json_decref(call->steps);
-    *call = (struct rpc_call){0};
+    *call = (struct rpc_call){};
 }
 
 /* Returns the value with its maps as lists of pairs, or NULL if it has another shape. null is an empty list, because
@@ -179,7 +179,7 @@ static json_t *in_shape(json_t *value, const char *shape) {
     if (*shape == '*' || (*shape == 'i' && json_is_integer(value)) || (*shape == 'p' && is_pair))
         return json_incref(value);
     if (*shape == '[' ? !json_is_array(value) && !json_is_null(value) : *shape != '{' || !json_is_object(value))
-        return NULL;
+        return nullptr;
     json_t *list = json_array(), *element;
     const char *key;
     size_t i;
@@ -188,7 +188,7 @@ static json_t *in_shape(json_t *value, const char *shape) {
     json_object_foreach(value, key, element) failed |=
         json_array_append_new(list, json_pack("[s, o]", key, in_shape(element, shape + 1)));
     if (failed) json_decref(list);
-    return failed ? NULL : list;
+    return failed ? nullptr : list;
 }
 
 /* Returns the workload's steps with their answers, or NULL if the node has changed more than the values of reads. */
@@ -207,7 +207,7 @@ static json_t *answered_steps(const struct rpc_call *call, json_t *result) {
     }
     json_decref(result);
     if (!same) json_decref(steps);
-    return same ? steps : NULL;
+    return same ? steps : nullptr;
 }
 
 static void read_error(const struct rpc_call *call, const json_t *reply, struct rpc_outcome *out) {
@@ -215,7 +215,7 @@ static void read_error(const struct rpc_call *call, const json_t *reply, struct 
     const json_t *text = json_object_get(reply, "text");
     struct error said = message_text(bytes_of(json_string_value(text), json_string_length(text)));
     bool known = code >= 0 && code < (json_int_t)(sizeof definite_errors / sizeof *definite_errors);
-    const char *name = known ? definite_errors[code] : NULL;
+    const char *name = known ? definite_errors[code] : nullptr;
     if (code == CODE_NO_SUCH_KEY && is_named(call->rpc, "read") && json_object_get(call->body, "key")) {
         out->status = OP_OK;
     } else if ((code == CODE_NO_SUCH_KEY || code == CODE_PRECONDITION) && is_named(call->rpc, "cas")) {

@@ -77,7 +77,7 @@ static struct version **versions_of(struct maelstrom_services *s, enum maelstrom
     if (!json_object_get(s->numbers, name)) {
         json_object_set_new(s->numbers, name, json_integer((json_int_t)s->keys_count));
         ARRAY_ROOM(s->keys, s->keys_count, s->keys_capacity);
-        s->keys[s->keys_count++] = NULL;
+        s->keys[s->keys_count++] = nullptr;
     }
     struct version **versions = &s->keys[json_integer_at(s->numbers, name)];
     json_decref(both);
@@ -87,7 +87,7 @@ static struct version **versions_of(struct maelstrom_services *s, enum maelstrom
 
 static json_t *value_in_view(const struct version *v, struct view view) {
     while (v && v->arrives[view.replica] > view.time) v = v->older;
-    return v ? v->value : NULL;
+    return v ? v->value : nullptr;
 }
 
 /* Adds a version, and drops those that no later request can see. */
@@ -107,7 +107,7 @@ static void store_value(struct maelstrom_services *s, struct version **versions,
     uint64_t lag = view.service == SEQ_KV ? SEQ_LAG_MAX : 0;
     for (v = *versions; v->older && v->arrived_everywhere + lag > view.time;) v = v->older;
     versions_free(v->older);
-    v->older = NULL;
+    v->older = nullptr;
 }
 
 static json_t *error_reply(int code, const char *text) {
@@ -128,7 +128,7 @@ static json_t *mismatch_reply(const json_t *old, const json_t *from) {
 /* Returns the reply for a key that has the value `old`, or is absent. Sets *changed if the request changes it. */
 static json_t *execute(const char *type, const json_t *body, json_t *old, json_t **changed) {
     bool writes = strcmp(type, "write") == 0, swaps = strcmp(type, "cas") == 0;
-    *changed = NULL;
+    *changed = nullptr;
     if (!writes && !swaps && strcmp(type, "read") != 0) return error_reply(10, "a store knows read, write and cas");
     if (!old && !writes && !(swaps && json_true_at(body, "create_if_not_exists")))
         return error_reply(20, "key does not exist");

@@ -58,7 +58,7 @@ static void print_message(struct cluster *c, const struct message *message, bool
     if (twins_is_twin(&c->world.activity.twins, message->to)) receiver = twin.text;
     const char *sender = is_node(c, message->from) ? node : message->src;
     bool other_src = strcmp(sender, message->src) != 0;
-    struct buffer text = {0};
+    struct buffer text = {};
     buffer_printf(&text, "%s %s%s%s: %s", verb, at_sender ? receiver : sender, other_src ? " as " : "",
                   other_src ? message->src : "", body);
     make_printable((char *)text.data);
@@ -90,11 +90,11 @@ static void emit_message_note(struct cluster *c, const struct message *message, 
     n.message = message->number;
     n.began_ns = message->sent_ns > c->start_ns ? message->sent_ns - c->start_ns : 0;
     n.route = is_request ? ROUTE_REQUEST : is_answer ? ROUTE_ANSWER : ROUTE_PEERS;
-    n.service = service_exists(outsider) ? outsider : NULL;
+    n.service = service_exists(outsider) ? outsider : nullptr;
     n.token = hash_bytes(bytes_str(outsider), (uint64_t)id) >> 1 | 1;
     n.index = UINT64_MAX;
     n.op = is_client(outsider)
-               ? node_programs_of(c)->clients[(strtoul(outsider + 1, NULL, 10) - 1) % c->config.clients].op
+               ? node_programs_of(c)->clients[(strtoul(outsider + 1, nullptr, 10) - 1) % c->config.clients].op
                : UINT32_MAX;
     emit_note(c, n);
     /* The graph knows which operation the answer is for, and ignores this note for a late one. */

@@ -90,7 +90,7 @@ static void retire(struct cluster *c, uint8_t node) {
 static struct step answer(struct request *r, enum change_answer what, const char *why) {
     r->answer = what;
     error_set(&r->why, "%s", why);
-    return (struct step){0};
+    return (struct step){};
 }
 
 static struct step wait_for_node(struct cluster *c, struct request *r, uint8_t node) {
@@ -98,7 +98,7 @@ static struct step wait_for_node(struct cluster *c, struct request *r, uint8_t n
     const char *why = *c->node[node].ended && !report.has_served ? c->node[node].ended : report.error.text;
     r->answer = ANSWER_TRY_AGAIN;
     error_set(&r->why, "n%u is not ready%s%s", node + 1u, *why ? ": " : "", why);
-    return (struct step){0};
+    return (struct step){};
 }
 
 static uint8_t first_of(uint32_t mask) {
@@ -167,7 +167,7 @@ static void ask(struct cluster *c, uint8_t via, const struct member_change *chan
     struct third_party_members list;
     bool known = false;
     for (uint8_t node = 0; node < c->config.nodes; node++)
-        known |= c->node[node].runs && read_view(c, node, &(struct members_view){0});
+        known |= c->node[node].runs && read_view(c, node, &(struct members_view){});
     third_party_members(nodes_of(c)->pool, via, &list);
     if (!known)
         step = answer(&r, list.mistake ? ANSWER_GIVEN_UP : ANSWER_TRY_AGAIN,
@@ -203,7 +203,7 @@ void target_file_members_on_done(struct cluster *c, uint8_t via, enum third_part
     struct target_file_members *m = nodes_of(c)->members;
     struct request r = m->calls[via].request;
     struct step step = m->calls[via].step;
-    m->calls[via].step.function = NULL;
+    m->calls[via].step.function = nullptr;
     r.answer = kind == ERROR_TARGET_FILE ? ANSWER_GIVEN_UP : answers[status];
     if (reason) error_set(&r.why, "%s for n%u: %s", step.function, step.member + 1u, reason);
     if (status == THIRD_PARTY_OK && strcmp(step.function, "add_member") == 0) {

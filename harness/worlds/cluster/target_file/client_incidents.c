@@ -28,7 +28,7 @@ struct last_words {
 };
 
 static struct last_words read_last_words(struct log_matcher *matcher, struct bytes log) {
-    struct last_words words = {0};
+    struct last_words words = {};
     for (size_t at = 0, size; at < log.size; at += size + 1) {
         const uint8_t *end = memchr(log.data + at, '\n', log.size - at);
         size = end ? (size_t)(end - log.data) - at : log.size - at;
@@ -45,7 +45,7 @@ static struct last_words read_last_words(struct log_matcher *matcher, struct byt
 }
 
 static void describe_exit(struct collector *k, const struct client_event *event, struct client_incident *x) {
-    struct process_crash crash = {0};
+    struct process_crash crash = {};
     if (event->crash.size == sizeof crash) memcpy(&crash, event->crash.data, sizeof crash);
     int signal = crash.signal ? crash.signal : event->status - SHELL_SIGNAL_BASE;
     x->status = (uint8_t)event->status;
@@ -93,12 +93,12 @@ static bool is_failure(const struct collector *k, struct client_request request,
 }
 
 static bool describe_exception(struct collector *k, const struct client_event *event, struct client_incident *x) {
-    json_t *answer = json_loadb((const char *)event->text.data, event->text.size, JSON_DECODE_INT_AS_REAL, NULL);
+    json_t *answer = json_loadb((const char *)event->text.data, event->text.size, JSON_DECODE_INT_AS_REAL, nullptr);
     const char *error = *json_text_at(answer, "error") ? json_text_at(answer, "error") : "no message";
     char *report = xstrdup(*json_text_at(answer, "stack") ? json_text_at(answer, "stack") : error);
     secrets_hide(report, strlen(report));
     describe_report(k, bytes_str(report), x);
-    map64_put(&k->passed_on, hash_bytes(first_line_of(bytes_str(report)), 0), NULL);
+    map64_put(&k->passed_on, hash_bytes(first_line_of(bytes_str(report)), 0), nullptr);
 
     bool fails = is_failure(k, event->request, x);
     if (!fails && k->unhandled++ == 0) k->first_unhandled = message_text(bytes_str(error));
@@ -157,7 +157,7 @@ static struct error collect(struct cluster *c) {
     if (k.events.is_shared && c->config.regions.count > 1) world_note(&c->world, NOTE_SHARED_CLIENT_REGION);
     if (k.events.count) {
         k.names = crash_names_new(nodes_of(c)->file, log_kind);
-        k.matcher = log_matcher_new(NULL, &(struct error){""});
+        k.matcher = log_matcher_new(nullptr, &(struct error){""});
         add_incidents(&k, &c->world.activity.clients);
     }
 

@@ -99,7 +99,7 @@ static int open_nodes(struct cluster *c, struct error *e) {
 
 static void close_nodes(struct cluster *c) {
     struct target_file_nodes *f = nodes_of(c);
-    if (c->host->ops->watch_calls) c->host->ops->watch_calls(c->host, -1, NULL);
+    if (c->host->ops->watch_calls) c->host->ops->watch_calls(c->host, -1, nullptr);
     tests_close(c);
     if (f->pool) third_party_pool_free(f->pool);
     target_file_members_free(f->members);
@@ -286,7 +286,7 @@ static void on_call_done(void *cluster, uint32_t slot, uint64_t token, enum thir
     else if (slot >= nodes_of(c)->upkeep.first_slot)
         upkeep_on_done(c, slot, status, result, reason, kind);
     else if (!nodes_of(c)->members)
-        on_pod_action_done(c, slot, (enum pod_action)token, status == THIRD_PARTY_OK ? NULL : reason);
+        on_pod_action_done(c, slot, (enum pod_action)token, status == THIRD_PARTY_OK ? nullptr : reason);
     else
         target_file_members_on_done(c, (uint8_t)(slot - c->config.clients), status, reason, kind);
 }

@@ -101,7 +101,7 @@ static void unlock_file(int fd) {
 
 /* Finds and locks the entry for this key, which may not exist yet. */
 static int entry_open(struct cached_disk *d, uint64_t key, struct error *e) {
-    char *cache = read_limit(&(uint64_t){0}, e) ? NULL : cache_path("disks", e);
+    char *cache = read_limit(&(uint64_t){}, e) ? nullptr : cache_path("disks", e);
     if (!cache) return -1;
     d->key = key;
     d->entry = xformat("%s/%016lx", cache, key);
@@ -109,7 +109,7 @@ static int entry_open(struct cached_disk *d, uint64_t key, struct error *e) {
     char *path = xformat("%s.lock", d->entry);
     d->lock = folder_make_parents(path) ? -1 : lock_file(path, O_CREAT, LOCK_EX);
     free(path);
-    return d->lock < 0 || futimens(d->lock, NULL) ? cache_error(d, e) : 0;
+    return d->lock < 0 || futimens(d->lock, nullptr) ? cache_error(d, e) : 0;
 }
 
 static int copy_disk(const struct cached_disk *d, const char *to, uint64_t *checksum) {
@@ -148,9 +148,9 @@ static bool entry_is_current(struct cached_disk *d, uint64_t source) {
     FILE *in = open_part(d, "stamp", "re");
     bool stamped = in && fgets(found, sizeof found, in);
     if (in) fclose(in);
-    if (!stamped || copy_disk(d, NULL, &d->checksum)) return false;
+    if (!stamped || copy_disk(d, nullptr, &d->checksum)) return false;
     format_stamp(d, source, expected);
-    return strcmp(found, expected) == 0 && !programs_changed(d->entry, NULL) && !missing_file_has_appeared(d);
+    return strcmp(found, expected) == 0 && !programs_changed(d->entry, nullptr) && !missing_file_has_appeared(d);
 }
 
 /* Makes the entry empty. */
@@ -162,7 +162,7 @@ static int entry_clear(struct cached_disk *d, struct error *e) {
 /* Adds a copy of `disk` to the entry, and the findings in `h`. */
 static int entry_save(struct cached_disk *d, const char *disk, const struct history *h, struct error *e) {
     char *to = xformat("%s/disk", d->entry);
-    FILE *out = mkdir(to, 0755) || folder_copy(disk, to, &d->checksum) ? NULL : open_part(d, "findings", "we");
+    FILE *out = mkdir(to, 0755) || folder_copy(disk, to, &d->checksum) ? nullptr : open_part(d, "findings", "we");
     free(to);
     for (uint32_t n = 0; out && n < h->samples_count; n++)
         if (h->samples[n].kind == SAMPLE_FINDING) fprintf(out, "%s\n", history_text(h, h->samples[n].text));
@@ -186,7 +186,7 @@ static int entry_copy(const struct cached_disk *d, const char *disk, struct erro
 }
 
 static void report_findings(const struct cached_disk *d, const struct world *w, uint8_t node) {
-    char *line = NULL;
+    char *line = nullptr;
     size_t size = 0;
     FILE *in = open_part(d, "findings", "re");
     while (in && getline(&line, &size, in) > 0)
@@ -222,11 +222,11 @@ static bool remove_entry(const char *entry) {
 
 /* Removes the entries that were used least recently, until the cache with this entry is within its limit. */
 static void trim_cache(const struct cached_disk *disk) {
-    struct cache_entry *all = NULL;
+    struct cache_entry *all = nullptr;
     size_t count = 0, capacity = 0;
     uint64_t limit, total = 0;
     char *folder = xformat("%.*s", (int)strlen(disk->entry) - KEY_DIGITS, disk->entry);
-    DIR *listing = read_limit(&limit, &(struct error){""}) ? NULL : opendir(folder);
+    DIR *listing = read_limit(&limit, &(struct error){""}) ? nullptr : opendir(folder);
     for (const struct dirent *file; listing && (file = readdir(listing));) {
         struct stat st;
         if (strspn(file->d_name, "0123456789abcdef") != KEY_DIGITS || strcmp(file->d_name + KEY_DIGITS, ".lock") != 0 ||
@@ -288,7 +288,7 @@ static int open_host(struct preparer *w, struct error *e) {
     static const struct world_ops ops = {.now_ns = time_zero};
     w->world =
         (struct world){.ops = &ops, .caller = {.history = history_new(), .observers = w->world.caller.observers}};
-    faults_reset(&w->faults, NULL, NULL);
+    faults_reset(&w->faults, nullptr, nullptr);
     machine_begin(&w->machine, &w->world);
     struct host_user user = {&w->config, w->target, &w->world, &w->faults, &w->machine, w, .on_exit = on_command_exit};
     return (w->host = w->make_host(&user, e)) ? 0 : -1;
@@ -298,8 +298,8 @@ static void close_host(struct preparer *w) {
     if (w->host) w->host->ops->free(w->host);
     notes_free(&w->world.caveats.notes);
     history_free(w->world.caller.history);
-    w->world.caller.history = NULL;
-    w->host = NULL;
+    w->world.caller.history = nullptr;
+    w->host = nullptr;
 }
 
 static int start_command(struct host *h, uint8_t node, const struct target *t, const struct third_party_step *command,
@@ -367,10 +367,10 @@ static uint64_t hash_words(const char *const *words, uint64_t hash) {
 static uint64_t hash_program(const struct host_program *p) {
     const struct container_options *c = &p->container;
     uint64_t hash = hash_words(p->argv, hash_words(p->env, hash_words(c->groups, 0)));
-    hash = hash_text(p->directory, hash_text(c->user, hash_text(p->image ? p->image->digest : NULL, hash)));
+    hash = hash_text(p->directory, hash_text(c->user, hash_text(p->image ? p->image->digest : nullptr, hash)));
     for (const struct container_mount *m = c->mounts; m < c->mounts + c->mounts_count; m++) {
         uint64_t checksum = 0;
-        if (m->type == MOUNT_BIND && is_folder(m->source)) folder_copy(m->source, NULL, &checksum);
+        if (m->type == MOUNT_BIND && is_folder(m->source)) folder_copy(m->source, nullptr, &checksum);
         hash = hash_bytes(m->content, hash_mix(hash, checksum));
         hash = hash_text(m->source, hash_text(m->target, hash));
         hash = hash_mix(hash, (uint64_t)m->type << 1 | m->read_only);
@@ -446,7 +446,7 @@ static int make_cached_disk(struct preparer *w, uint8_t node, const struct third
 
 static int prepare_in_cache(struct preparer *w, uint8_t node, const struct third_party_preparation *p,
                             struct cached_disk cached[NODES_MAX], struct error *e) {
-    const struct cached_disk *source = p->copy == NODE_NONE ? NULL : &cached[p->copy];
+    const struct cached_disk *source = p->copy == NODE_NONE ? nullptr : &cached[p->copy];
     const struct target *t = target_of_node(w->target, node);
     const uint64_t inputs[] = {p->hash,         source ? source->key : 0, node,
                                w->config.nodes, w->config.processors,     t->runs_as_nobody};
@@ -499,7 +499,7 @@ static int add_first_starts(struct preparer *w, struct third_party_preparation a
 
 /* With `cached`, closes the host before it makes them. */
 static int prepare_founders(struct preparer *w, struct cached_disk *cached, struct error *e) {
-    struct third_party_preparation all[NODES_MAX] = {0};
+    struct third_party_preparation all[NODES_MAX] = {};
     int failed = third_party_has(w->target->file, TARGET_PREPARE) && ask_target(w, all, e);
     if (cached && !failed) failed = add_first_starts(w, all, e);
     if (cached) close_host(w);
@@ -534,7 +534,7 @@ static int prepare_on_own_host(const struct cluster *c, host_maker *make_host, s
                                struct error *e) {
     struct preparer *w = preparer_new(&c->world, &c->config, c->target);
     w->make_host = make_host;
-    w->config.output.folder = cached ? NULL : c->config.output.folder;
+    w->config.output.folder = cached ? nullptr : c->config.output.folder;
     int failed = open_host(w, e) || prepare_founders(w, cached, e);
     close_host(w);
     free(w);
@@ -554,13 +554,13 @@ static int prepare_on_host(struct host *h, struct error *e) {
     w->lender = h->user;
     h->user.ctx = w;
     h->user.on_exit = on_command_exit;
-    h->user.on_crash = NULL;
+    h->user.on_crash = nullptr;
     h->user.add_output = add_command_output;
-    int failed = prepare_founders(w, NULL, e);
+    int failed = prepare_founders(w, nullptr, e);
     if (failed) h->ops->kill(h, first_nodes(w->config.nodes), ALL_PROGRAMS); /* a reboot would wait for a command */
     for (uint8_t node = 0; node < w->config.nodes; node++) {
-        host_disk(h, node, (struct disk_request){DISK_REBOOT}, NULL);
-        host_disk(h, node, (struct disk_request){DISK_SYNC}, NULL);
+        host_disk(h, node, (struct disk_request){DISK_REBOOT}, nullptr);
+        host_disk(h, node, (struct disk_request){DISK_SYNC}, nullptr);
     }
     h->user = w->lender;
     free(w);
@@ -588,7 +588,7 @@ static void warn_of_cached_starts(struct cluster *c) {
 /* In simulated time, the commands fill the cache. On this machine, they run on a host of their own, whose disks the
  * run's host takes over. On other machines, they run on the run's host. */
 int prepare_and_open_host(struct cluster *c, host_maker *make_host, struct error *e) {
-    struct cached_disk cached[NODES_MAX] = {0};
+    struct cached_disk cached[NODES_MAX] = {};
     bool caches = make_host == simulated_host_new;
     if (!third_party_has(c->target->file, TARGET_PREPARE) && !(caches && nodes_with_cache_init(c->target)))
         return cluster_open_host(c, make_host, e);
@@ -597,7 +597,7 @@ int prepare_and_open_host(struct cluster *c, host_maker *make_host, struct error
         return prepare_on_host(c->host, e) && !halt_if_interrupted(c, e) ? -1 : 0;
     }
     if (target_missing(c->target)) return cluster_open_host(c, make_host, e); /* which reports that */
-    int failed = prepare_on_own_host(c, make_host, caches ? cached : NULL, e);
+    int failed = prepare_on_own_host(c, make_host, caches ? cached : nullptr, e);
     if (!failed)
         failed = cluster_open_host(c, make_host, e) || cache_install(cached, c->host, e);
     else if (halt_if_interrupted(c, e))
@@ -613,7 +613,7 @@ static int take_next_step(struct cluster *c, uint8_t node, const struct third_pa
     if (n->prepare_steps == 0 && c->host->files->write(c->host, node, p, e)) return -1;
     if (n->prepare_steps < p->commands_count)
         return start_command(c->host, node, node_target(c, node), &p->commands[n->prepare_steps++], p->env, e);
-    host_disk(c->host, node, (struct disk_request){DISK_SYNC}, NULL); /* a power loss does not undo `prepare` */
+    host_disk(c->host, node, (struct disk_request){DISK_SYNC}, nullptr); /* a power loss does not undo `prepare` */
     n->preparing = false;
     n->prepare_steps = UINT32_MAX;
     return 0;

@@ -55,7 +55,7 @@ static void add_state(struct cluster *c, struct state_report *r, uint64_t time_n
     s->voters = count_voters(c, s->node);
 
     size_t *latest = &nodes_of(c)->states.latest[s->node][s->is_logged];
-    struct node_state *old = *latest ? &all->list[*latest - 1] : NULL;
+    struct node_state *old = *latest ? &all->list[*latest - 1] : nullptr;
     if (old && is_equal(all, old, r)) {
         old->to_ns = time_ns;
         old->is_repeated = true;

@@ -27,13 +27,13 @@ static struct task_counts *counts_of(const struct cluster *c, const char *name) 
 
 /* Returns the file's own copy of the name, or NULL with e set. */
 static const char *find_task(const struct target *t, const char *name, struct error *e) {
-    struct buffer names = {0};
+    struct buffer names = {};
     for (size_t i = 0; target_task(t, i); i++)
         if (strcmp(target_task(t, i), name) == 0) return target_task(t, i);
     for (size_t i = 0; target_task(t, i); i++) buffer_printf(&names, "%s%s", i ? ", " : "", target_task(t, i));
     error_set(e, "%s has no task '%s'; its maintenance tasks are %s", t->name, name, (const char *)names.data);
     buffer_free(&names);
-    return NULL;
+    return nullptr;
 }
 
 static int check_arguments(const char *text, struct error *e) {
@@ -106,7 +106,7 @@ static void record_result(struct cluster *c, struct task_run *run, struct bytes 
     struct history *h = c->world.caller.history;
     assert(run->fault < h->faults_count);
     struct fault_record *fault = &h->faults[run->fault];
-    struct buffer copy = {0};
+    struct buffer copy = {};
     run->text = history_intern_bytes(h, secrets_hidden_in_json(json, &copy));
     buffer_free(&copy);
     char *detail =
@@ -134,7 +134,7 @@ void upkeep_on_done(struct cluster *c, uint32_t slot, enum third_party_status st
     if (status == THIRD_PARTY_INFO) node_still_runs(c, u->tasks[slot - u->first_slot].node); /* notices its exit */
     struct task task = u->tasks[slot - u->first_slot];
     bool failed = status == THIRD_PARTY_FAIL || status == THIRD_PARTY_REFUSED;
-    u->tasks[slot - u->first_slot].name = NULL;
+    u->tasks[slot - u->first_slot].name = nullptr;
     counts_of(c, task.name)->has_succeeded |= status == THIRD_PARTY_OK;
     bool has_effect = status == THIRD_PARTY_OK || (!failed && task.is_interrupted);
     if (has_effect) count_effect(c, task);
@@ -144,7 +144,7 @@ void upkeep_on_done(struct cluster *c, uint32_t slot, enum third_party_status st
             failed                     ? OP_FAIL
             : status == THIRD_PARTY_OK ? OP_OK
                                        : OP_INFO,
-            status == THIRD_PARTY_OK ? NULL : reason);
+            status == THIRD_PARTY_OK ? nullptr : reason);
     if (status == THIRD_PARTY_OK && result->kind == THIRD_PARTY_STRING) record_result(c, run, result->string);
     if (status == THIRD_PARTY_OK && reason)
         world_note_printf(&c->world, NOTE_DROPPED_TASK_RESULT, "harrow left out a result of the task %s: %s", task.name,

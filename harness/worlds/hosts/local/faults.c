@@ -45,10 +45,10 @@ bool local_apply_condition(struct host *h, uint8_t node, enum fault_kind kind, c
     bool observed = false;
     if (kind == FAULT_DISK && h->node[node].filesystem) {
         filesystem_condition(h->node[node].filesystem, &c->disk);
-        host_set_file_faults(h, node, NULL);
+        host_set_file_faults(h, node, nullptr);
         return false;
     }
-    for (struct local_program *p = NULL; (p = next_program(n, p));) observed |= apply_to_program(n, p, kind, c);
+    for (struct local_program *p = nullptr; (p = next_program(n, p));) observed |= apply_to_program(n, p, kind, c);
     return observed;
 }
 
@@ -67,7 +67,7 @@ struct disk_counters local_count_disk(struct host *h, uint8_t node) {
     if (h->node[node].filesystem)
         filesystem_counters(h->node[node].filesystem, &sum);
     else
-        for (struct local_program *p = NULL; (p = next_program(n, p));) local_add_syncs(&sum, p);
+        for (struct local_program *p = nullptr; (p = next_program(n, p));) local_add_syncs(&sum, p);
     return sum;
 }
 
@@ -85,10 +85,10 @@ struct fault_evidence local_evidence(struct host *h, uint8_t node, const struct 
     bool is_skewed = false;
     switch (spec->kind) {
     case FAULT_SLOW:
-        for (struct local_program *p = NULL; (p = next_program(n, p));) stops += process_slow_stops(p->process);
+        for (struct local_program *p = nullptr; (p = next_program(n, p));) stops += process_slow_stops(p->process);
         return (struct fault_evidence){stops, at_end};
     case FAULT_CLOCK:
-        for (struct local_program *p = NULL; at_end && !is_skewed && (p = next_program(n, p));)
+        for (struct local_program *p = nullptr; at_end && !is_skewed && (p = next_program(n, p));)
             is_skewed = clock_is_skewed(p, &spec->clock);
         return (struct fault_evidence){is_skewed, at_end};
     case FAULT_DISK:
@@ -96,7 +96,7 @@ struct fault_evidence local_evidence(struct host *h, uint8_t node, const struct 
         struct fault_evidence e = disk_evidence(&d);
         if (e.offered < e.affected) e.offered = e.affected; /* a write counts only when it has ended */
         return e;
-    default: return (struct fault_evidence){0};
+    default: return (struct fault_evidence){};
     }
 }
 
@@ -120,7 +120,7 @@ int local_link_fault(struct host *h, struct active_fault *f, bool begins, struct
 /* The node's network namespace lives on, and would close its connections and refuse new ones. */
 int local_set_power(struct host *h, uint8_t node, bool on, struct error *e) {
     struct local *l = local_of(h);
-    uint32_t *rule = &l->node[node].silence_rule, links[ENDPOINTS_MAX] = {0};
+    uint32_t *rule = &l->node[node].silence_rule, links[ENDPOINTS_MAX] = {};
     if (on && *rule && !network_forget_connections(&l->network, node)) world_note(l->world, NOTE_NO_SOCKET_DESTROY);
     if (on && *rule) switch_rule_remove(h->net_switch, *rule);
     if (on) *rule = 0;
@@ -128,6 +128,6 @@ int local_set_power(struct host *h, uint8_t node, bool on, struct error *e) {
     for (uint32_t other = 0; other < regions_endpoints(&l->config->regions, l->nodes); other++)
         links[other] = 1u << node;
     links[node] = first_nodes(l->network.endpoints); /* the observer gets no answer either */
-    *rule = switch_rule_add(h->net_switch, links, &(struct link_condition){.cut = true}, NULL, e);
+    *rule = switch_rule_add(h->net_switch, links, &(struct link_condition){.cut = true}, nullptr, e);
     return *rule ? 0 : -1;
 }

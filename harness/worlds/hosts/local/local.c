@@ -50,7 +50,7 @@ static void set_timer(struct host *h, uint64_t time_ns, uint64_t tag) {
 
 static void on_timer_fd(uv_poll_t *poll, int status, int events) {
     struct local *l = poll->data;
-    (void)!read(l->timer_fd, &(uint64_t){0}, sizeof(uint64_t));
+    (void)!read(l->timer_fd, &(uint64_t){}, sizeof(uint64_t));
 }
 
 /* Handles the pending events. If there are none, waits for an event until due_ns. */
@@ -61,7 +61,7 @@ static void run_loop_once(struct local *l, uint64_t due_ns) {
         return;
     }
     struct itimerspec at = {.it_value = {.tv_sec = (time_t)(due_ns / NS_PER_S), .tv_nsec = (long)(due_ns % NS_PER_S)}};
-    timerfd_settime(l->timer_fd, TFD_TIMER_ABSTIME, &at, NULL);
+    timerfd_settime(l->timer_fd, TFD_TIMER_ABSTIME, &at, nullptr);
     uv_run(&l->loop, UV_RUN_ONCE);
 }
 
@@ -151,7 +151,7 @@ static void begin_run(struct host *h) {
 }
 
 static void close_handle(uv_handle_t *h, void *unused) {
-    if (!uv_is_closing(h)) uv_close(h, NULL);
+    if (!uv_is_closing(h)) uv_close(h, nullptr);
 }
 
 static void free_handle(uv_handle_t *handle) {
@@ -168,30 +168,30 @@ static void free_process(struct local_node *n, struct local_program *p) {
     local_add_syncs(&n->ended_syncs, p);
     process_free(p->process);
     host_flush_logs(&n->local->host, n->id);
-    *p = (struct local_program){0};
+    *p = (struct local_program){};
 }
 
 static void local_kill(struct host *h, uint32_t nodes, uint32_t programs) {
     struct local *l = local_of(h);
     nodes &= first_nodes(l->nodes);
     EACH_PLACE(node, nodes)
-        for (struct local_program *p = NULL; (p = next_program(&l->node[node], p));)
+        for (struct local_program *p = nullptr; (p = next_program(&l->node[node], p));)
             if (programs >> (p - l->node[node].program) & 1) process_begin_kill(p->process);
     EACH_PLACE(node, nodes)
-        for (struct local_program *p = NULL; (p = next_program(&l->node[node], p));)
+        for (struct local_program *p = nullptr; (p = next_program(&l->node[node], p));)
             if (programs >> (p - l->node[node].program) & 1) free_process(&l->node[node], p);
 }
 
 static void free_host(struct host *h) {
     struct local *l = local_of(h);
     local_kill(h, UINT32_MAX, ALL_PROGRAMS);
-    host_close_nodes(h, NULL);
+    host_close_nodes(h, nullptr);
     for (uint32_t i = 0; i <= l->nodes; i++) confinement_free(h->confinement[i]);
     if (l->host.net_switch) switch_free(l->host.net_switch);
     name_servers_close(l);
     channel_hub_close(&l->hub);
     uv_run(&l->loop, UV_RUN_NOWAIT);
-    uv_walk(&l->loop, close_handle, NULL);
+    uv_walk(&l->loop, close_handle, nullptr);
     while (uv_run(&l->loop, UV_RUN_NOWAIT)) continue;
     uv_loop_close(&l->loop);
     network_free(&l->network); /* the loop may have handled a last connection */
@@ -215,12 +215,13 @@ static void report_crashes(struct local_node *n, struct local_program *p) {
 
 static void report_all_crashes(struct local *l) {
     for (uint8_t node = 0; node < l->nodes; node++)
-        for (struct local_program *p = NULL; (p = next_program(&l->node[node], p));) report_crashes(&l->node[node], p);
+        for (struct local_program *p = nullptr; (p = next_program(&l->node[node], p));)
+            report_crashes(&l->node[node], p);
 }
 
 static void local_reap(struct host *h, uint8_t node) {
     struct local_node *n = &local_of(h)->node[node];
-    for (struct local_program *p = NULL; (p = next_program(n, p));) {
+    for (struct local_program *p = nullptr; (p = next_program(n, p));) {
         int status;
         bool ended = process_ended(p->process, &status);
         report_crashes(n, p);
@@ -239,8 +240,8 @@ static void on_process_exit(uv_poll_t *poll, int poll_status, int events) {
  * user's environment, whose TMPDIR may be hidden, and whose PATH may lack the folders of servers. */
 static int complete_options(struct local *l, const struct host_container *c, struct process_options *o,
                             struct error *e) {
-    const struct container_image *image = c ? c->image : NULL;
-    const char *const usual[] = {l->path, o->confinement && getenv("TMPDIR") ? "TMPDIR=/tmp" : NULL, NULL};
+    const struct container_image *image = c ? c->image : nullptr;
+    const char *const usual[] = {l->path, o->confinement && getenv("TMPDIR") ? "TMPDIR=/tmp" : nullptr, nullptr};
     if (o->confinement) host_show_command(&l->host, o->confinement, o->argv, o->env);
     o->env = environment_join(image ? c->image_env : usual, o->env);
     o->emulates_users = l->has_syncs && confinement_emulates_users(o->confinement);
@@ -261,7 +262,7 @@ static int local_spawn(struct host *h, uint8_t node, const struct host_program *
     struct local *l = local_of(h);
     struct host_log *log = &h->node[node].log[p->program];
     int output = h->user.target->third_party ? host_log_pipe(log, e) : log->fd, streams[3];
-    const struct host_container *c = NULL;
+    const struct host_container *c = nullptr;
     if (output < 0 || (h->confinement[node] && !(c = host_use_container(h, node, p, e)))) return -1;
     bool is_alone = p->program == 0 || (c && c->is_in_pod);
     for (int i = 0; p->streams && i < 3; i++) streams[i] = p->streams[i] == log->fd ? output : p->streams[i];
@@ -269,10 +270,10 @@ static int local_spawn(struct host *h, uint8_t node, const struct host_program *
                                 .env = p->env,
                                 .directory = p->directory,
                                 .output = output,
-                                .streams = p->streams ? streams : NULL,
+                                .streams = p->streams ? streams : nullptr,
                                 .network = h->net_switch ? l->network.endpoint[node] : -1,
                                 .pass = p->control,
-                                .confinement = c ? c->confinement : NULL,
+                                .confinement = c ? c->confinement : nullptr,
                                 .is_main = is_alone,
                                 .is_init = host_is_init(h, node, p),
                                 .stdin_open = p->container.stdin_open,
@@ -280,11 +281,11 @@ static int local_spawn(struct host *h, uint8_t node, const struct host_program *
                                 .patch_clock = l->has_clock,
                                 .watch_syncs = l->has_syncs,
                                 .filesystem = h->node[node_of_slot(h->user.slots, node)].filesystem,
-                                .on_exec = l->has_syncs ? record_program : NULL,
+                                .on_exec = l->has_syncs ? record_program : nullptr,
                                 .ctx = &h->programs};
     struct local_program *started = &l->node[node].program[p->program];
     name_server_close_tcp(&l->name_servers[node]);
-    started->process = complete_options(l, c, &o, e) ? NULL : process_start(&o, e);
+    started->process = complete_options(l, c, &o, e) ? nullptr : process_start(&o, e);
     free_options(&o);
     if (!started->process) return -1;
     started->exit_watch = xcalloc(1, sizeof *started->exit_watch);
@@ -366,7 +367,7 @@ static int make_network(struct local *l, struct error *e) {
                                 .seed = l->config->seed,
                                 .start_ns = monotonic_ns(),
                                 .log_path = log,
-                                .pcap_folder = l->config->output.pcap ? l->config->output.folder : NULL,
+                                .pcap_folder = l->config->output.pcap ? l->config->output.folder : nullptr,
                                 .pcap_snap_bytes = l->config->output.pcap_snap_bytes,
                                 .late_ns = LATE_NS};
     l->switch_start_ns = so.start_ns;
@@ -382,7 +383,7 @@ static void find_capabilities(struct local *l) {
     l->host.lacks = capabilities_machine_lacks(BACKEND_LOCAL, UINT32_MAX);
     l->has_filesystem = !(l->host.lacks & FAULT_FUSE);
     l->has_clock = !(l->host.lacks >> FAULT_CLOCK & 1);
-    l->has_syncs = process_syncs_unavailable() == NULL;
+    l->has_syncs = process_syncs_unavailable() == nullptr;
     if (!l->has_filesystem) l->world->no_fuse = capability_first(FAULT_FUSE)->machine_lacks(BACKEND_LOCAL);
 }
 
@@ -443,12 +444,12 @@ static int local_spawn_command(void *local, const struct third_party_tool *tool,
     struct local *l = local;
     struct host *h = &l->host;
     bool on_node = tool->node != NODE_NONE;
-    const struct host_container *c = on_node ? h->node[tool->node].containers[tool->program] : NULL;
+    const struct host_container *c = on_node ? h->node[tool->node].containers[tool->program] : nullptr;
     if (on_node && (!c || confinement_is_empty(c->confinement))) return error_set(e, TOOL_NODE_IS_DOWN);
-    const char **env = c ? environment_join(c->env, tool->env) : NULL;
+    const char **env = c ? environment_join(c->env, tool->env) : nullptr;
     struct process_options o = {.argv = tool->argv,
                                 .env = c ? env : tool->env,
-                                .directory = c ? c->directory : NULL,
+                                .directory = c ? c->directory : nullptr,
                                 .streams = tool->streams,
                                 .network = on_node ? l->network.endpoint[tool->node] : -1,
                                 .pass = -1,
@@ -485,13 +486,14 @@ struct host *local_host_new(const struct host_user *user, struct error *e) {
     if (!failed) return h;
     check_machine(h);
     free_host(h);
-    return NULL;
+    return nullptr;
 }
 
 /* Inspects one node at a time, since reading many descriptors delays the event loop. */
 void local_poll_nodes(struct local *l) {
     for (uint8_t node = 0; node < l->nodes; node++)
-        for (struct local_program *p = NULL; (p = next_program(&l->node[node], p));) process_clock_refresh(p->process);
+        for (struct local_program *p = nullptr; (p = next_program(&l->node[node], p));)
+            process_clock_refresh(p->process);
     report_all_crashes(l);
     uint8_t next = (uint8_t)(l->polls++ % l->nodes);
     if (host_has(&l->host, next)) host_inspect_open_files(&l->host, next);

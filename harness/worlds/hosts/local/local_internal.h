@@ -78,7 +78,7 @@ static inline struct local *local_of(const struct host *h) {
 static inline struct local_program *next_program(const struct local_node *n, const struct local_program *p) {
     for (p = p ? p + 1 : n->program; p < n->program + PROGRAMS_MAX; p++)
         if (p->process) return (struct local_program *)(uintptr_t)p;
-    return NULL;
+    return nullptr;
 }
 
 /* local.c */

@@ -35,7 +35,7 @@ void counters_read(const struct host *h, struct world_counters *out) {
         }
         if (out->syncs != COUNT_UNKNOWN) out->syncs += node_syncs(n);
         out->cpu_ns += n->ended_cpu_ns;
-        for (struct local_program *p = NULL; (p = next_program(n, p));) {
+        for (struct local_program *p = nullptr; (p = next_program(n, p));) {
             out->cpu_ns += process_cpu_ns(p->process);
             uint64_t peak_bytes = process_peak_memory_bytes(p->process);
             if (peak_bytes > out->peak_memory_bytes) out->peak_memory_bytes = peak_bytes;
@@ -88,7 +88,7 @@ static void measure_thread(void *ctx, int folder, pid_t id) {
     if (sscanf(line, "%*u %lu", &total_ns) != 1) return; /* the thread has ended, or Linux does not count this */
     const uint64_t *before = map64_get(&m->local->waited_ns, key);
     uint64_t waited_ns = before && *before <= total_ns ? total_ns - *before : total_ns;
-    *map64_put(&m->totals, key, NULL) = total_ns;
+    *map64_put(&m->totals, key, nullptr) = total_ns;
     if (waited_ns > m->worst.waited_ns) m->worst = (struct starvation){m->node, waited_ns};
 }
 
@@ -98,7 +98,7 @@ static void measure_thread(void *ctx, int folder, pid_t id) {
 struct starvation starvation_measure(struct local *l) {
     struct measurement m = {.local = l, .worst.node = NODE_NONE};
     for (; m.node < l->nodes; m.node++)
-        for (struct local_program *p = NULL; (p = next_program(&l->node[m.node], p));) {
+        for (struct local_program *p = nullptr; (p = next_program(&l->node[m.node], p));) {
             m.program = (uint8_t)(p - l->node[m.node].program);
             process_each_thread(p->process, measure_thread, &m);
         }

@@ -50,7 +50,7 @@ static struct name_socket *add_socket(struct name_server *s, int fd, uv_poll_cb 
     if (uv_poll_init(&s->local->loop, &t->watch, fd)) {
         close(fd);
         free(t);
-        return NULL;
+        return nullptr;
     }
     t->watch.data = t;
     t->fd = fd;
@@ -89,18 +89,19 @@ static void on_stream(uv_poll_t *watch, int status, int events) {
 
 static void on_connection(uv_poll_t *watch, int status, int events) {
     const struct name_socket *listener = watch->data;
-    int fd = accept4(listener->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    int fd = accept4(listener->fd, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (fd >= 0) add_socket(listener->server, fd, on_stream);
 }
 
 /* Returns a socket at the server's address, or -1. The thread ends in the network namespace in which it was. */
 static int open_socket(const struct name_server *s, int type) {
     const struct local *l = s->local;
-    if (network_enter(l->network.endpoint[s - l->name_servers], NULL)) return -1;
+    if (network_enter(l->network.endpoint[s - l->name_servers], nullptr)) return -1;
     int fd = socket(AF_INET, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     bool failed = fd < 0 || dns_bind(fd) || (type == SOCK_STREAM && listen(fd, SOMAXCONN));
     int error = errno;
-    failed |= network_enter(host_has(&l->host, l->entered) ? l->network.endpoint[l->entered] : l->network.fabric, NULL);
+    failed |=
+        network_enter(host_has(&l->host, l->entered) ? l->network.endpoint[l->entered] : l->network.fabric, nullptr);
     if (failed && fd >= 0) close(fd);
     errno = error;
     return failed ? -1 : fd;
@@ -145,7 +146,7 @@ void name_server_close_tcp(struct name_server *s) {
 void name_servers_close(struct local *l) {
     for (struct name_server *s = l->name_servers; s < l->name_servers + SWITCH_PORTS_MAX; s++) {
         name_server_close_tcp(s);
-        if (s->watch.loop) uv_close((uv_handle_t *)&s->watch, NULL);
+        if (s->watch.loop) uv_close((uv_handle_t *)&s->watch, nullptr);
         if (s->local && s->fd >= 0) close(s->fd);
     }
 }

@@ -140,7 +140,7 @@ int published_open(struct local *l, struct error *e) {
 
 void published_free(struct published *p) {
     if (!p) return;
-    sigaction(SIGPIPE, &p->on_broken_pipe, NULL);
+    sigaction(SIGPIPE, &p->on_broken_pipe, nullptr);
     for (struct relay *r = p->relays, *next; r; r = next) {
         next = r->next;
         free(r);

@@ -102,7 +102,7 @@ static void send_file(struct agent *a, uint8_t node, uint8_t program, uint8_t fi
     int fd = open(f->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     while (fd >= 0 && f->sent < st.st_size && (extent != AS_WINDOW_ALLOWS || a->under_way < OUTPUT_WINDOW_BYTES)) {
         ssize_t size = pread(fd, out.text, sizeof out.text, f->sent);
-        const char *last = file && size > 0 ? memrchr(out.text, '\n', (size_t)size) : NULL;
+        const char *last = file && size > 0 ? memrchr(out.text, '\n', (size_t)size) : nullptr;
         if (last) size = last + 1 - out.text;
         bool unfinished = file && !last && size <= (ssize_t)(sizeof out.text - strlen(ending));
         if (size <= 0 || (unfinished && extent != TO_THE_END)) break;
@@ -110,7 +110,7 @@ static void send_file(struct agent *a, uint8_t node, uint8_t program, uint8_t fi
         if (unfinished) size = (char *)mempcpy(out.text + size, ending, strlen(ending)) - out.text;
         for (ssize_t i = 0; file && i < size; i++) f->hash = hash_mix(f->hash, (uint8_t)out.text[i]);
         send_disk_effects(a, node);
-        agent_send(a, FROM_AGENT_OUTPUT, NULL, bytes_of(&out, sizeof out.head + (size_t)size));
+        agent_send(a, FROM_AGENT_OUTPUT, nullptr, bytes_of(&out, sizeof out.head + (size_t)size));
         a->under_way += size;
     }
     if (fd >= 0) close(fd);
@@ -135,7 +135,7 @@ static void send_output(struct agent *a, uint32_t completely) {
     }
     if (a->stray_data_sent || !h->stray_data[0]) return;
     a->stray_data_sent = true;
-    agent_send(a, FROM_AGENT_NOTICE, NULL, bytes_str(h->stray_data));
+    agent_send(a, FROM_AGENT_NOTICE, nullptr, bytes_str(h->stray_data));
 }
 
 static bool was_rewritten(const struct followed *f) {
@@ -210,7 +210,7 @@ static void need_libraries(struct agent *a, const struct link_message *m) {
     char *script =
         xformat("%sunmet_needs \"$0\" 2>/dev/null", embedded_find("harness/worlds/hosts/remote/libraries.sh")->text);
     bool asked = false;
-    char *needs = path ? program_output((const char *const[]){"sh", "-c", script, path, NULL}, &asked) : NULL;
+    char *needs = path ? program_output((const char *const[]){"sh", "-c", script, path, nullptr}, &asked) : nullptr;
     if (asked && *needs) machine_fail(&a->machine, "%s needs %s, or build it for that system", basename(name), needs);
     free(needs);
     free(script);
@@ -224,7 +224,7 @@ static void describe_program(struct agent *a, const struct link_message *m) {
     for (size_t i = 0; i < json_array_size(words); i++) ask[i] = json_string_value(json_array_get(words, i));
     char *name = message_text(m);
     json_t *program = program_describe(name, ask);
-    if (program) agent_send(a, FROM_AGENT_PROGRAM, program, (struct bytes){0});
+    if (program) agent_send(a, FROM_AGENT_PROGRAM, program, (struct bytes){});
     free(name);
     free(ask);
 }
@@ -232,7 +232,7 @@ static void describe_program(struct agent *a, const struct link_message *m) {
 /* Returns the folder of the image that the message names, beside that of the run, or NULL. The caller frees it. */
 static char *image_entry(const struct agent *a, const struct link_message *m) {
     const char *key = json_string_at(m->json, "image"), *run = a->config.output.folder;
-    return key ? xformat("%.*s/" IMAGES_FOLDER "/%s", (int)(strrchr(run, '/') - run), run, key) : NULL;
+    return key ? xformat("%.*s/" IMAGES_FOLDER "/%s", (int)(strrchr(run, '/') - run), run, key) : nullptr;
 }
 
 static void keep_image(struct agent *a, const struct link_message *m) {
@@ -242,7 +242,7 @@ static void keep_image(struct agent *a, const struct link_message *m) {
         machine_fail(&a->machine, "cannot create %s: %s", entry, strerror(errno));
     if (folder >= 0) close(folder);
     folder_remove(arrived); /* another agent on this machine may have been faster */
-    if (!is_folder(entry)) agent_send(a, FROM_AGENT_LACKS_IMAGE, NULL, (struct bytes){0});
+    if (!is_folder(entry)) agent_send(a, FROM_AGENT_LACKS_IMAGE, nullptr, (struct bytes){});
     free(arrived);
     free(entry);
 }
@@ -267,8 +267,8 @@ static void write_piece(struct agent *a, const struct link_message *m) {
 
 /* May wait, because nothing is fetched during the run. The process ends if the controller is lost. */
 static void send_piece(void *link, struct bytes piece) {
-    while (!link_has_room(link)) poll(NULL, 0, 1);
-    link_send(link, LINK_BULK, FROM_AGENT_PIECE, NULL, piece);
+    while (!link_has_room(link)) poll(nullptr, 0, 1);
+    link_send(link, LINK_BULK, FROM_AGENT_PIECE, nullptr, piece);
 }
 
 static void send_folder(struct agent *a, const struct link_message *m) {
@@ -278,13 +278,13 @@ static void send_folder(struct agent *a, const struct link_message *m) {
     struct error e = {""};
     (void)tree_read(folder, pattern, send_piece, a->link, &e);
     make_printable(e.text);
-    link_send(a->link, LINK_BULK, FROM_AGENT_PIECE, json_pack("{s:s}", "error", e.text), (struct bytes){0});
+    link_send(a->link, LINK_BULK, FROM_AGENT_PIECE, json_pack("{s:s}", "error", e.text), (struct bytes){});
     free(pattern);
     free(folder);
 }
 
 static void send_problem(struct agent *a, const char *text) {
-    if (!a->problem_sent) agent_send(a, FROM_AGENT_PROBLEM, NULL, bytes_str(text));
+    if (!a->problem_sent) agent_send(a, FROM_AGENT_PROBLEM, nullptr, bytes_str(text));
     a->problem_sent = true;
 }
 
@@ -302,7 +302,7 @@ static void send_samples(struct agent *a) {
 static void send_report(struct agent *a) {
     struct world_counters counters;
     a->host->ops->counters(a->host, &counters);
-    agent_send(a, FROM_AGENT_COUNTERS, NULL, bytes_of(&counters, sizeof counters));
+    agent_send(a, FROM_AGENT_COUNTERS, nullptr, bytes_of(&counters, sizeof counters));
     send_samples(a);
 }
 
@@ -323,7 +323,7 @@ static void on_node_exit(void *ctx, uint8_t node, uint8_t program, int status) {
     agent_send(a, FROM_AGENT_EXIT,
                json_pack("{s:i, s:i, s:I, s:i}", "node", node, "program", program, "process", (json_int_t)*process,
                          "status", status),
-               (struct bytes){0});
+               (struct bytes){});
     *process = 0;
 }
 
@@ -386,7 +386,7 @@ static void spawn(struct agent *a, const struct link_message *m) {
     const char *at = (const char *)m->data.data;
     const char **argv = unpack_strings(&at, message_number(m, "arguments"));
     const char **env = unpack_strings(&at, message_number(m, "variables"));
-    struct host_program p = {argv, env, *at ? at : NULL, -1, .program = (uint8_t)message_number(m, "program")};
+    struct host_program p = {argv, env, *at ? at : nullptr, -1, .program = (uint8_t)message_number(m, "program")};
     p.container = unpack_container(m->json);
     at += strlen(at) + 1;
     p.input = bytes_of(at, m->data.size - (size_t)(at - (const char *)m->data.data));
@@ -435,7 +435,7 @@ static void set_power(struct agent *a, const struct link_message *m) {
 }
 
 static void link_fault(struct agent *a, const struct link_message *m) {
-    uint64_t *rule = map64_put(&a->rules, (uint64_t)message_number(m, "fault"), NULL);
+    uint64_t *rule = map64_put(&a->rules, (uint64_t)message_number(m, "fault"), nullptr);
     struct active_fault f = {.rule = (uint32_t)*rule};
     struct error e = {"cannot apply a fault to a link"};
     if (!message_struct(m, &f.spec, sizeof f.spec) ||
@@ -449,7 +449,7 @@ static void link_fault(struct agent *a, const struct link_message *m) {
 static void apply_condition(struct agent *a, const struct link_message *m) {
     struct node_condition c;
     if (!message_struct(m, &c, sizeof c)) return;
-    c.program = NULL;
+    c.program = nullptr;
     bool observed = a->host->ops->apply(a->host, node_of(a, m), (enum fault_kind)message_number(m, "kind"), &c);
     a->affected += observed && json_true_at(m->json, "begins");
 }
@@ -475,7 +475,7 @@ static void answer_sync(struct agent *a) {
     a->host->ops->check_machine(a->host);
     send_output(a, a->nodes);
     send_report(a);
-    link_send(a->link, LINK_BULK, FROM_AGENT_SYNCED, NULL, (struct bytes){0});
+    link_send(a->link, LINK_BULK, FROM_AGENT_SYNCED, nullptr, (struct bytes){});
 }
 
 static void execute(struct agent *a, const struct link_message *m) {
@@ -508,7 +508,7 @@ static void execute(struct agent *a, const struct link_message *m) {
     agent_send(a, FROM_AGENT_APPLIED,
                json_pack("{s:I, s:I, s:I, s:I, s:I}", "fault", fault, "sent", message_number(m, "sent"), "time",
                          time_ns, "affected", (json_int_t)a->affected, "offered", (json_int_t)a->offered),
-               (struct bytes){0});
+               (struct bytes){});
     send_samples(a);
 }
 
@@ -534,10 +534,10 @@ static int start_host(struct agent *a, const char *folder, int udp, struct error
     umask(NODE_UMASK); /* only this user can enter the run's folder */
     a->config = start.config;
     a->config.target = a->config.mutant = ""; /* the controller's pointers mean nothing here */
-    a->config.hosts = (struct hosts_options){0};
-    a->config.metrics.selectors = NULL;
+    a->config.hosts = (struct hosts_options){};
+    a->config.metrics.selectors = nullptr;
     a->config.output.folder = folder;
-    a->config.output.disks_folder = a->config.output.pcap_folder = NULL;
+    a->config.output.disks_folder = a->config.output.pcap_folder = nullptr;
     static char here[PATH_MAX];
     snprintf(here, sizeof here, "%s" TARGET_FOLDER, folder);
     a->target = (struct target){.spec = "",
@@ -552,7 +552,7 @@ static int start_host(struct agent *a, const char *folder, int udp, struct error
     struct host_user user = {&a->config,
                              &a->target,
                              &a->world,
-                             NULL,
+                             nullptr,
                              &a->machine,
                              a,
                              on_timer,
@@ -584,7 +584,7 @@ static void claim_folder(const char *folder, const char *claim) {
 
 static void remove_abandoned_folders(const char *claim) {
     glob_t found;
-    if (glob("run-??????", 0, NULL, &found)) return;
+    if (glob("run-??????", 0, nullptr, &found)) return;
     for (char **folder = found.gl_pathv; *folder; folder++) {
         struct stat st;
         if (lstat(*folder, &st) || !S_ISDIR(st.st_mode) || st.st_uid != geteuid()) continue;
@@ -600,7 +600,7 @@ static void remove_abandoned_folders(const char *claim) {
 /* The cleaner waits for the end of a pipe that only the agent's processes hold. A claim names its machine, because
  * machines that share a folder may not see each other's locks. */
 static int start_cleaner(const char *folder) {
-    struct utsname machine = {0};
+    struct utsname machine = {};
     char claim[sizeof machine.nodename + 16];
     int ends[2];
     uname(&machine);
@@ -610,7 +610,7 @@ static int start_cleaner(const char *folder) {
     if (pid) return pid < 0 ? -1 : close(ends[0]);
     sigset_t all;
     sigfillset(&all);
-    sigprocmask(SIG_SETMASK, &all, NULL);
+    sigprocmask(SIG_SETMASK, &all, nullptr);
     setsid();
     prctl(PR_SET_NAME, "harrow-cleaner");
     close(ends[1]);
@@ -618,7 +618,7 @@ static int start_cleaner(const char *folder) {
     close(STDOUT_FILENO);
     remove_abandoned_folders(claim);
     while (poll(&(struct pollfd){ends[0], POLLIN}, 1, -1) < 0) continue;
-    for (int i = 0; folder_remove(folder) && i < REMOVE_TRIES; i++) poll(NULL, 0, REMOVE_RETRY_MS);
+    for (int i = 0; folder_remove(folder) && i < REMOVE_TRIES; i++) poll(nullptr, 0, REMOVE_RETRY_MS);
     _exit(0);
 }
 
@@ -627,20 +627,20 @@ struct link *agent_begin(const char **folder, struct error *e) {
     char name[] = "run-XXXXXX";
     if (isatty(STDIN_FILENO)) {
         error_set(e, "harrow starts its agents itself; see --hosts in harrow help run");
-        return NULL;
+        return nullptr;
     }
     if (!mkdtemp(name) || !realpath(name, path) || start_cleaner(path)) {
         error_set(e, "cannot make a directory for the run: %s", strerror(errno));
-        return NULL;
+        return nullptr;
     }
     *folder = path;
-    if (namespaces_enter(e)) return NULL;
+    if (namespaces_enter(e)) return nullptr;
     /* Nothing that the agent starts or prints may reach the connection. */
     int in = fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 3), out = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 3);
     int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
     if (in < 0 || out < 0 || dup2(null, STDIN_FILENO) < 0 || dup2(STDERR_FILENO, STDOUT_FILENO) < 0) {
         error_set(e, "cannot take over standard input and output: %s", strerror(errno));
-        return NULL;
+        return nullptr;
     }
     close(null);
     struct link *k = link_new(in, out, -1);

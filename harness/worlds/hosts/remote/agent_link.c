@@ -82,9 +82,9 @@ void link_describe_errors(int errors, struct error *e) {
     ssize_t size = end > 0 ? pread(errors, text, ERRORS_BYTES, end > ERRORS_BYTES ? end - ERRORS_BYTES : 0) : 0;
     text[size > 0 ? size : 0] = 0;
     const char *separator = ": ";
-    char *first = end > ERRORS_BYTES ? strchr(text, '\n') : NULL; /* skips a partial line */
+    char *first = end > ERRORS_BYTES ? strchr(text, '\n') : nullptr; /* skips a partial line */
     if (!first || !first[1]) first = text;
-    for (char *rest, *line = strtok_r(first, "\r\n", &rest); line; line = strtok_r(NULL, "\r\n", &rest)) {
+    for (char *rest, *line = strtok_r(first, "\r\n", &rest); line; line = strtok_r(nullptr, "\r\n", &rest)) {
         string_append(e->text, sizeof e->text, "%s%s", separator, line);
         separator = "; ";
     }
@@ -179,7 +179,7 @@ static const char *read_input(struct link *k, uint64_t *heard_ns) {
     buffer_reserve(in, READ_BYTES);
     ssize_t got = read(k->in, in->data + in->size, READ_BYTES);
     if (got == 0 || (got < 0 && errno != EAGAIN)) return "the connection closed";
-    if (got < 0) return monotonic_ns() - *heard_ns > LINK_SILENCE_NS ? "there was no answer for 4 s" : NULL;
+    if (got < 0) return monotonic_ns() - *heard_ns > LINK_SILENCE_NS ? "there was no answer for 4 s" : nullptr;
     *heard_ns = monotonic_ns();
     in->size += (size_t)got;
     size_t at = 0;
@@ -192,14 +192,14 @@ static const char *read_input(struct link *k, uint64_t *heard_ns) {
         at += size;
     }
     if (at) memmove(in->data, in->data + at, in->size -= at);
-    return NULL;
+    return nullptr;
 }
 
 /* After link_free. The end that has a socket waits until the peer is gone; the other end just leaves. */
 static const char *continue_closing(struct link *k) {
     bool sent = !queue_size(&k->writing) && !queue_size(&k->waiting[BULK]);
     if (sent && k->in == k->out) shutdown(k->out, SHUT_WR);
-    return (sent && k->in != k->out) || monotonic_ns() > k->close_by_ns ? "closed" : NULL;
+    return (sent && k->in != k->out) || monotonic_ns() > k->close_by_ns ? "closed" : nullptr;
 }
 
 static void *serve(void *link) {
@@ -219,8 +219,8 @@ static void *serve(void *link) {
         struct pollfd fds[] = {
             {k->wake_thread, POLLIN}, {k->in, POLLIN}, {queue_size(&k->writing) ? k->out : -1, POLLOUT}};
         pthread_mutex_unlock(&k->lock);
-        if (lost) return NULL;
-        if (poll(fds, 3, PING_MS) > 0 && fds[0].revents) eventfd_read(k->wake_thread, &(eventfd_t){0});
+        if (lost) return nullptr;
+        if (poll(fds, 3, PING_MS) > 0 && fds[0].revents) eventfd_read(k->wake_thread, &(eventfd_t){});
     }
 }
 
@@ -249,7 +249,7 @@ void link_free(struct link *k) {
     k->close_by_ns = monotonic_ns() + LINK_SILENCE_NS;
     pthread_mutex_unlock(&k->lock);
     eventfd_write(k->wake_thread, 1);
-    if (k->thread) pthread_join(k->thread, NULL);
+    if (k->thread) pthread_join(k->thread, nullptr);
     const int fds[] = {k->in, k->out == k->in ? -1 : k->out, k->errors, k->wake_thread, k->wake_user};
     for (size_t i = 0; i < sizeof fds / sizeof *fds; i++)
         if (fds[i] >= 0) close(fds[i]);
@@ -263,7 +263,7 @@ void link_free(struct link *k) {
 }
 
 void link_send(struct link *k, enum link_lane lane, uint8_t type, json_t *json, struct bytes data) {
-    char *text = json ? json_dumps(json, JSON_COMPACT | JSON_ENCODE_ANY) : NULL;
+    char *text = json ? json_dumps(json, JSON_COMPACT | JSON_ENCODE_ANY) : nullptr;
     pthread_mutex_lock(&k->lock);
     if (json && !text) lose(k, "a message has text that is not UTF-8");
     put(k, (enum kind)lane, type, bytes_str(text ? text : ""), data);
@@ -301,7 +301,7 @@ int link_fd(const struct link *k) {
 }
 
 bool link_receive(struct link *k, struct link_message *out) {
-    struct header h = {0};
+    struct header h = {};
     k->message.size = 0;
     pthread_mutex_lock(&k->lock);
     if (queue_size(&k->inbox)) {
@@ -309,13 +309,14 @@ bool link_receive(struct link *k, struct link_message *out) {
         read_header(k->message.data, &h);
         if (h.kind == BULK) put_numbers(k, TAKEN, k->message.size, 0);
     } else {
-        eventfd_read(k->wake_user, &(eventfd_t){0});
+        eventfd_read(k->wake_user, &(eventfd_t){});
     }
     pthread_mutex_unlock(&k->lock);
     if (!k->message.size) return false;
     const uint8_t *text = k->message.data + sizeof h;
     json_decref(k->json);
-    k->json = h.json_size ? json_loadb((const char *)text, h.json_size, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL) : NULL;
+    k->json =
+        h.json_size ? json_loadb((const char *)text, h.json_size, JSON_DECODE_ANY | JSON_ALLOW_NUL, nullptr) : nullptr;
     *out = (struct link_message){h.type, k->json, bytes_of(text + h.json_size, h.data_size)};
     return true;
 }
@@ -330,7 +331,7 @@ bool link_wait(struct link *k, struct link_message *out, uint64_t timeout_ns) {
 
 const char *link_lost(struct link *k) {
     pthread_mutex_lock(&k->lock);
-    const char *why = *k->lost.text ? k->lost.text : NULL;
+    const char *why = *k->lost.text ? k->lost.text : nullptr;
     pthread_mutex_unlock(&k->lock);
     return why;
 }

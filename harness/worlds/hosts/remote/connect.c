@@ -38,7 +38,7 @@ int launcher_socket(const struct host_list *list) {
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, reply)) return -1;
     ask_launcher(list, MAKE_SOCKET, reply[1], reply[1]);
     close(reply[1]);
-    descriptors_receive(reply[0], &(char){0}, 1, &made, 1);
+    descriptors_receive(reply[0], &(char){}, 1, &made, 1);
     close(reply[0]);
     return made;
 }
@@ -121,7 +121,7 @@ struct session {
 static const char *await(const struct session *s, short event) {
     for (int tenths = 0; tenths < 10 * PATIENCE_S; tenths++) {
         if (s->interrupts && *s->interrupts) return "was interrupted";
-        if (poll(&(struct pollfd){s->stream, event}, 1, 100) > 0) return NULL;
+        if (poll(&(struct pollfd){s->stream, event}, 1, 100) > 0) return nullptr;
     }
     return "did not answer for 60 s";
 }
@@ -134,7 +134,7 @@ static const char *send_all(const struct session *s, struct bytes b) {
         done = send(s->stream, b.data, b.size, MSG_NOSIGNAL | MSG_DONTWAIT);
         if (done > 0) b = bytes_of(b.data + done, b.size - (size_t)done);
     }
-    return NULL;
+    return nullptr;
 }
 
 static void set_variable(struct buffer *script, const char *name, const char *value) {
@@ -148,7 +148,7 @@ static void send_script(const struct session *s, const char *arguments, size_t s
     const char *folder = s->list->host[s->host].folder;
     struct utsname system;
     uname(&system);
-    struct buffer script = {0};
+    struct buffer script = {};
     buffer_printf(&script, "{ set -- %s\nsize=%zu machine='Linux %s' copy=harrow-%016" PRIx64 "\n", arguments, size,
                   system.machine, hash_bytes(bytes_str(harrow_build), size));
     set_variable(&script, "folder", folder ? folder : "");
@@ -169,7 +169,7 @@ static const char *follow_script(const struct session *s, struct bytes program) 
         line[size - (size && line[size - 1] == '\r')] = 0;
         if (strcmp(line, "harrow says terminal") == 0 && ftruncate(s->errors, 0) == 0) /* drops the script's echo */
             return "allocates a terminal, which garbles data; remove its option -t";
-        if (strcmp(line, "harrow says start") == 0) return NULL;
+        if (strcmp(line, "harrow says start") == 0) return nullptr;
         if (strcmp(line, "harrow says copy") == 0)
             why = send_all(s, program);
         else if (size)
@@ -192,9 +192,9 @@ static int fail(struct session *s, const char *what) {
 /* Leaves `harrow ARGUMENTS` running at the other end of s->stream. */
 static int start_harrow(struct session *s, const char *arguments) {
     int pair[2] = {-1, -1}, self = open("/proc/self/exe", O_RDONLY | O_CLOEXEC);
-    struct stat st = {0};
-    void *program = fstat(self, &st) ? MAP_FAILED : mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, self, 0);
-    const char *why = NULL;
+    struct stat st = {};
+    void *program = fstat(self, &st) ? MAP_FAILED : mmap(nullptr, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, self, 0);
+    const char *why = nullptr;
     s->errors = memfd_create("errors", MFD_CLOEXEC);
     if (program == MAP_FAILED || fcntl(s->errors, F_SETFL, O_APPEND) ||
         socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) ||
@@ -215,17 +215,17 @@ static int start_harrow(struct session *s, const char *arguments) {
 
 static void *start_agent(void *session) {
     struct session *s = session;
-    if (start_harrow(s, "agent")) return NULL;
+    if (start_harrow(s, "agent")) return nullptr;
     const char *why = await(s, POLLIN);
-    if (why || recv(s->stream, &(char){0}, 1, MSG_PEEK) != 1) { /* its first ping */
+    if (why || recv(s->stream, &(char){}, 1, MSG_PEEK) != 1) { /* its first ping */
         fail(s, why ? why : "started harrow, but the agent failed");
-        return NULL;
+        return nullptr;
     }
     (void)!ftruncate(s->errors, 0); /* what the login printed explains no later loss */
     s->link = link_new(s->stream, s->stream, s->errors);
-    while (!link_status(s->link).round_trip_ns && !link_lost(s->link)) poll(NULL, 0, 1);
+    while (!link_status(s->link).round_trip_ns && !link_lost(s->link)) poll(nullptr, 0, 1);
     if (link_lost(s->link)) error_set(&s->error, "host %s: %s", s->list->host[s->host].name, link_lost(s->link));
-    return NULL;
+    return nullptr;
 }
 
 int agents_start(const struct host_list *list, uint32_t count, const volatile sig_atomic_t *interrupts,
@@ -240,12 +240,12 @@ int agents_start(const struct host_list *list, uint32_t count, const volatile si
         if (!(started[i] = thread_start(&thread[i], start_agent, &s[i]) == 0)) start_agent(&s[i]);
     }
     for (uint32_t i = 0; i < count; i++) {
-        if (started[i]) pthread_join(thread[i], NULL);
+        if (started[i]) pthread_join(thread[i], nullptr);
         if (*s[i].error.text && !failed) failed = error_set(e, "%s", s[i].error.text);
     }
     for (uint32_t i = 0; i < count; i++) {
         if (failed) link_free(s[i].link);
-        links[i] = failed ? NULL : s[i].link;
+        links[i] = failed ? nullptr : s[i].link;
     }
     free(s);
     return failed;
@@ -253,9 +253,9 @@ int agents_start(const struct host_list *list, uint32_t count, const volatile si
 
 json_t *host_examine(const struct host_list *list, uint32_t host, struct error *e) {
     struct session s = {list, host};
-    json_t *rows = NULL;
+    json_t *rows = nullptr;
     if (start_harrow(&s, "doctor --json --out .") == 0) {
-        if (!await(&s, POLLIN)) rows = json_loadfd(s.stream, JSON_DISABLE_EOF_CHECK, NULL);
+        if (!await(&s, POLLIN)) rows = json_loadfd(s.stream, JSON_DISABLE_EOF_CHECK, nullptr);
         if (rows) {
             close(s.stream);
             close(s.errors);

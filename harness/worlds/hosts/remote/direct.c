@@ -80,7 +80,7 @@ static void send_datagram(struct direct *d, uint8_t host, struct sockaddr_in to,
     g.kind = (uint8_t)kind;
     memcpy(g.body, body.data, body.size);
     uint8_t *text = (uint8_t *)&g + offsetof(struct datagram, kind);
-    crypto_aead_chacha20poly1305_ietf_encrypt_detached(text, g.tag, NULL, text, 1 + body.size, NULL, 0, NULL,
+    crypto_aead_chacha20poly1305_ietf_encrypt_detached(text, g.tag, nullptr, text, 1 + body.size, nullptr, 0, nullptr,
                                                        (const uint8_t *)&g.nonce, d->secret);
     (void)sendto(d->socket, &g, offsetof(struct datagram, body) + body.size, MSG_DONTWAIT | MSG_NOSIGNAL,
                  (struct sockaddr *)&to, sizeof to);
@@ -109,8 +109,8 @@ static bool accept_datagram(struct direct *d, struct datagram *g, size_t size) {
     uint64_t *seen = &d->peer[from].seen[number % REPLAY_SLOTS];
     uint8_t *text = (uint8_t *)g + offsetof(struct datagram, kind);
     if (number <= *seen ||
-        crypto_aead_chacha20poly1305_ietf_decrypt_detached(text, NULL, text, size - offsetof(struct datagram, kind),
-                                                           g->tag, NULL, 0, (const uint8_t *)&g->nonce, d->secret))
+        crypto_aead_chacha20poly1305_ietf_decrypt_detached(text, nullptr, text, size - offsetof(struct datagram, kind),
+                                                           g->tag, nullptr, 0, (const uint8_t *)&g->nonce, d->secret))
         return false;
     *seen = number;
     return true;
@@ -142,7 +142,7 @@ static struct bytes handle_datagram(struct direct *d, const struct datagram *g, 
         return bytes_of(p->packet, BODY_BYTES_MAX + body.size);
     default: break;
     }
-    return (struct bytes){0};
+    return (struct bytes){};
 }
 
 static bool receive_datagram(struct direct *d) {
@@ -151,7 +151,7 @@ static bool receive_datagram(struct direct *d) {
     socklen_t length = sizeof source;
     ssize_t size = recvfrom(d->socket, &g, sizeof g, MSG_DONTWAIT | MSG_TRUNC, (struct sockaddr *)&source, &length);
     if (size < 0) return false;
-    struct bytes packet = {0};
+    struct bytes packet = {};
     pthread_mutex_lock(&d->lock);
     if (accept_datagram(d, &g, (size_t)size))
         packet = handle_datagram(d, &g, (size_t)size, source);
@@ -212,7 +212,7 @@ static void *run_thread(void *argument) {
         while (!stopping && !(p.revents & POLLHUP) && (now_ns = monotonic_ns()) < next_ns)
             if (!receive_datagram(d)) poll(&p, 1, (int)((next_ns - now_ns) / NS_PER_MS) + 1);
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Asks the socket, because this process may be in another network namespace by now. */
@@ -280,7 +280,7 @@ void direct_free(struct direct *d) {
     pthread_mutex_unlock(&d->lock);
     if (d->open) {
         (void)shutdown(d->socket, SHUT_RDWR); /* wakes the thread, although the socket is not connected */
-        pthread_join(d->thread, NULL);
+        pthread_join(d->thread, nullptr);
     }
     if (d->socket >= 0) close(d->socket);
     sodium_memzero(d->secret, sizeof d->secret);

@@ -51,7 +51,7 @@ static int set_command(struct host_list *list, struct host_entry *h, char *const
         if (*h->name == '-' && !options_ended && strncmp(words[i], "{}", 2) == 0)
             return error_set(e, "%s would take the name '%s' for an option; put -- before {}", words[0], h->name);
         options_ended |= strcmp(words[i], "--") == 0;
-        struct buffer word = {0};
+        struct buffer word = {};
         const char *rest = words[i];
         for (const char *at; (at = strstr(rest, "{}")); rest = at + 2)
             buffer_printf(&word, "%.*s%s", (int)(at - rest), rest, h->name);
@@ -60,7 +60,7 @@ static int set_command(struct host_list *list, struct host_entry *h, char *const
         buffer_free(&word);
     }
     h->command[count] = keep(list, "sh");
-    h->command[count + 1] = NULL;
+    h->command[count + 1] = nullptr;
     return 0;
 }
 
@@ -100,14 +100,14 @@ static int read_line(struct host_list *list, const char *line, const struct word
 static int read_file(struct host_list *list, const char *path, const struct words *connect, struct error *e) {
     FILE *in = fopen(path, "re");
     if (!in) return error_set(e, "%s", strerror(errno));
-    char *text = NULL;
-    ssize_t size = getdelim(&text, &(size_t){0}, 0, in);
+    char *text = nullptr;
+    ssize_t size = getdelim(&text, &(size_t){}, 0, in);
     int failed = 0, number = 0;
     if (size < 0 && ferror(in)) failed = error_set(e, "%s", strerror(errno));
     if (size > 0 && !text[size - 1]) failed = error_set(e, "this is not text in UTF-8; save the file as that");
-    for (char *line = size > 0 ? text : NULL, *next; line && !failed; line = next) {
+    for (char *line = size > 0 ? text : nullptr, *next; line && !failed; line = next) {
         char *end = strpbrk(line, "\r\n");
-        next = end ? end + 1 + (strncmp(end, "\r\n", 2) == 0) : NULL;
+        next = end ? end + 1 + (strncmp(end, "\r\n", 2) == 0) : nullptr;
         if (end) *end = 0;
         if (strncmp(line, "\xef\xbb\xbf", 3) == 0) line += 3; /* a byte order mark */
         struct error why;
@@ -143,7 +143,7 @@ struct host_list *host_list_parse(const char *hosts, const char *connect, struct
     else
         return list;
     host_list_free(list);
-    return NULL;
+    return nullptr;
 }
 
 void host_list_free(struct host_list *list) {

@@ -35,12 +35,12 @@ static int request_disk(struct host *h, uint8_t node, struct disk_request reques
 }
 
 static void send_target_piece(void *link, struct bytes piece) {
-    link_send(link, LINK_CONTROL, TO_AGENT_PIECE, NULL, piece);
+    link_send(link, LINK_CONTROL, TO_AGENT_PIECE, nullptr, piece);
 }
 
 /* Returns true the first time that it is asked about this host and name. */
 static bool is_new_for(const struct peer *p, const char *name) {
-    return !(*map64_put(&p->remote->files->supplied, hash_bytes(bytes_str(name), p->nodes) >> 1 | 1, NULL))++;
+    return !(*map64_put(&p->remote->files->supplied, hash_bytes(bytes_str(name), p->nodes) >> 1 | 1, nullptr))++;
 }
 
 /* An empty name stands for the whole folder, without its hidden entries. */
@@ -102,12 +102,12 @@ static int supply_image(struct host *h, uint8_t node, const struct container_ima
     struct peer *p = r->node[node].peer;
     if (!image || !is_new_for(p, image->entry)) return 0;
     p->lacks_image = false;
-    request_for_node(h, node, TO_AGENT_IMAGE, json_pack("{s:s}", "image", image_key(image)), (struct bytes){0});
+    request_for_node(h, node, TO_AGENT_IMAGE, json_pack("{s:s}", "image", image_key(image)), (struct bytes){});
     if (remote_sync(r) || !p->lacks_image) return 0; /* the problem of a host is reported later */
     fprintf(stderr, "harrow: copying the image %s to host %s\n", image->name, p->name);
     if (tree_read(image->entry, "*", send_piece, &(struct delivery){h, node, .waits = true, .of_image = true}, e))
         return -1;
-    request_for_node(h, node, TO_AGENT_IMAGE, json_pack("{s:s}", "image", image_key(image)), (struct bytes){0});
+    request_for_node(h, node, TO_AGENT_IMAGE, json_pack("{s:s}", "image", image_key(image)), (struct bytes){});
     return 0;
 }
 
@@ -123,7 +123,7 @@ static int spawn(struct host *h, uint8_t node, struct host_program p, struct err
     if (p.container.groups) return error_set(e, "`groups` does not work with --hosts; put the groups into the image");
     if (supply_image(h, node, p.image, e)) return -1;
     /* The agent knows only whether the whole target refuses to run as root. */
-    struct image_user user = {0};
+    struct image_user user = {};
     if (p.image && !p.container.user && image_find_user(p.image, json_text_at(p.image->config, "User"), &user, e))
         return -1;
     if (!p.container.user && !user.uid && target_of_node(h->user.target, node)->runs_as_nobody)
@@ -144,7 +144,7 @@ void files_on_piece(struct peer *p, const struct link_message *m) {
     if (!f || f->source != p) return;
     const char *error = json_string_at(m->json, "error");
     if (error && *error) error_set(&f->fetch_error, "%s", error);
-    if (error) f->source = NULL;
+    if (error) f->source = nullptr;
     if (!error && !*f->fetch_error.text) (void)tree_write(&f->writer, m->data, &f->fetch_error);
 }
 
@@ -160,14 +160,14 @@ static int fetch(struct files *f, uint8_t node, const char *from, const char *pa
     request_for_node(f->remote->host, node, TO_AGENT_FETCH, json_pack("{s:s*}", "from", from), bytes_str(pattern));
     for (struct link_message m; f->source && link_wait(p->link, &m, FETCH_SILENCE_NS);) remote_handle(p, &m);
     if (f->source) error_set(&f->fetch_error, "%s", link_lost(p->link) ? link_lost(p->link) : "it does not answer");
-    f->source = NULL;
+    f->source = nullptr;
     if (!*f->fetch_error.text) return 0;
     return error_set(e, "cannot fetch the files of %s from host %s: %.800s", node_name(node).text, p->name,
                      f->fetch_error.text);
 }
 
 static int copy_disk(struct host *h, uint8_t from, uint8_t to, struct error *e) {
-    if (fetch(remote_of(h)->files, from, NULL, "*", h->layout.nodes[to].disk, e)) return -1;
+    if (fetch(remote_of(h)->files, from, nullptr, "*", h->layout.nodes[to].disk, e)) return -1;
     return move_files((struct delivery){h, to, .replace = true, .waits = true}, e);
 }
 
@@ -203,7 +203,7 @@ void files_on_output(struct peer *p, const struct link_message *m) {
     if (!f || m->data.size < sizeof at) return;
     memcpy(&at, m->data.data, sizeof at);
     struct bytes text = bytes_of(m->data.data + sizeof at, m->data.size - sizeof at);
-    link_send(p->link, LINK_CONTROL, TO_AGENT_TAKEN, json_integer((json_int_t)text.size), (struct bytes){0});
+    link_send(p->link, LINK_CONTROL, TO_AGENT_TAKEN, json_integer((json_int_t)text.size), (struct bytes){});
     if (at.node >= NODES_MAX || !(p->nodes >> at.node & 1) || at.program >= PROGRAMS_MAX) return;
     const char *folder = f->assertions[at.node][at.program];
     const struct host_log *log = &h->node[at.node].log[at.program];
@@ -250,7 +250,7 @@ static int flush(struct host *h, struct error *e) {
 
 /* Returns the word as the node's machine will get it, and sends the file that it names. The caller frees it. */
 static char *supply_word(struct host *h, uint8_t node, const char *word) {
-    const char *folder = h->user.target->folder, *at = folder ? strstr(word, folder) : NULL;
+    const char *folder = h->user.target->folder, *at = folder ? strstr(word, folder) : nullptr;
     if (!at || at[strlen(folder)] != '/') return xstrdup(word);
     char *there = xformat("%.*s%s%s", (int)(at - word), word, h->layout.nodes[node].here, at + strlen(folder));
     supply(h, node, bytes_str(there));
@@ -290,8 +290,8 @@ static int check_installed(struct host *h, struct error *e) {
     bool has_image = false;
     for (uint8_t node = 0; node < h->layout.size; node++) {
         const struct target *own = target_of_node(t, node);
-        const char *const argv[] = {own->program, NULL};
-        has_image |= own->image != NULL;
+        const char *const argv[] = {own->program, nullptr};
+        has_image |= own->image != nullptr;
         if (!own->image && own->program && *own->program) need(h, node, (struct host_program){argv}, e);
         for (const struct container_image *image = images_loaded(); image; image = image->next) /* also for upgrades */
             if (supply_image(h, node, image, e)) return -1;
@@ -343,7 +343,7 @@ static int bring_back(struct files *f, uint8_t node, struct error *e) {
     folder_empty(disk);
     int failed = (config->output.pcap && fetch(f, node, ".", capture, config->output.folder, e)) ||
                  (config->output.record && fetch(f, node, name, "recording-*", own, e)) ||
-                 (!h->user.world->discards_disks && fetch(f, node, NULL, "*", disk, e));
+                 (!h->user.world->discards_disks && fetch(f, node, nullptr, "*", disk, e));
     free(own);
     return failed;
 }
@@ -360,5 +360,5 @@ void files_close(struct remote *r) {
         for (size_t program = 0; program < PROGRAMS_MAX; program++) free(f->assertions[node][program]);
     map64_free(&f->supplied);
     free(f);
-    r->files = NULL;
+    r->files = nullptr;
 }

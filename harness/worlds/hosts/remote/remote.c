@@ -38,7 +38,7 @@ int remote_prepare(const struct hosts_options *o, struct error *e) {
     if (!(hosts = host_list_parse(o->names, o->connect, e))) return -1;
     if (launcher_start(hosts, e) == 0) return 0;
     host_list_free(hosts);
-    hosts = NULL;
+    hosts = nullptr;
     return -1;
 }
 
@@ -100,7 +100,7 @@ static void lose_peer(struct peer *p, const char *why) {
 /* Returns the node that the message names, or NULL if the peer has no such node. */
 static struct remote_node *message_node(struct peer *p, const struct link_message *m) {
     json_int_t node = message_number(m, "node");
-    return node >= 0 && node < NODES_MAX && p->nodes >> node & 1 ? &p->remote->node[node] : NULL;
+    return node >= 0 && node < NODES_MAX && p->nodes >> node & 1 ? &p->remote->node[node] : nullptr;
 }
 
 static void on_ready(struct peer *p, const struct link_message *m) {
@@ -129,7 +129,7 @@ static void on_sample(struct remote *r, const struct remote_node *n, const struc
     if (time_ns > now_ns) time_ns = kind == SAMPLE_LATE ? now_ns - now_ns % LATE_WINDOW_NS : now_ns;
     char *text = message_text(m);
     if (kind == SAMPLE_LATE && !n) {
-        json_t *late = json_loads(text, 0, NULL);
+        json_t *late = json_loads(text, 0, nullptr);
         local_mark_late(r->host, time_ns, time_ns, (uint64_t)json_integer_at(late, "late_ns"),
                         (uint64_t)json_integer_at(late, "dropped"));
         json_decref(late);
@@ -238,7 +238,7 @@ int remote_sync(struct remote *r) {
     struct peer *end = r->peer + r->peers_count;
     for (struct peer *p = r->peer; p < end; p++) {
         p->synced = false;
-        link_send(p->link, LINK_BULK, TO_AGENT_SYNC, NULL, (struct bytes){0});
+        link_send(p->link, LINK_BULK, TO_AGENT_SYNC, nullptr, (struct bytes){});
     }
     for (struct peer *p = r->peer; p < end; p++) {
         for (struct link_message m; !p->synced && !p->lost;) {
@@ -266,9 +266,9 @@ static struct remote_fault *changing_fault(struct remote *r) {
     uint32_t id = r->host->user.faults->changing;
     while (r->faults_count <= id) {
         ARRAY_ROOM(r->faults, r->faults_count, r->faults_capacity);
-        r->faults[r->faults_count++] = (struct remote_fault){0};
+        r->faults[r->faults_count++] = (struct remote_fault){};
     }
-    if (!id) return NULL;
+    if (!id) return nullptr;
     /* The caller of a world adds a fault to the history right after it has begun. */
     if (!r->faults[id].record && r->host->user.faults->begins)
         r->faults[id].record = r->host->user.world->caller.history->faults_count + 1;
@@ -290,7 +290,7 @@ static void begin_run(struct host *h) {
     local_begin_at(h, r->start_ns);
     for (struct peer *p = r->peer; p < r->peer + r->peers_count; p++) {
         json_int_t start_ns = (json_int_t)r->start_ns + link_status(p->link).offset_ns;
-        remote_request(p, TO_AGENT_BEGIN, json_pack("{s:I}", "time", start_ns), (struct bytes){0});
+        remote_request(p, TO_AGENT_BEGIN, json_pack("{s:I}", "time", start_ns), (struct bytes){});
         link_take_delay_ns(p->link);
     }
     uv_timer_start(&r->tick, on_tick, TICK_MS, TICK_MS);
@@ -299,7 +299,7 @@ static void begin_run(struct host *h) {
 /* The counters are those of the agents' latest reports. */
 static void sum_counters(const struct host *h, struct world_counters *out) {
     const struct remote *r = remote_of(h);
-    *out = (struct world_counters){0};
+    *out = (struct world_counters){};
     for (const struct peer *p = r->peer; p < r->peer + r->peers_count; p++) {
         const struct world_counters *c = &p->counters;
         out->messages += c->messages;
@@ -349,7 +349,7 @@ static void finish_run(struct host *h) {
     struct remote *r = remote_of(h);
     struct world *w = h->user.world;
     on_tick(&r->tick);
-    request_for_all(r, TO_AGENT_FINISH, json_object(), (struct bytes){0});
+    request_for_all(r, TO_AGENT_FINISH, json_object(), (struct bytes){});
     remote_sync(r);
     r->finished = true;
     r->local->add_final_samples(h);
@@ -443,9 +443,9 @@ static int spawn(struct host *h, uint8_t node, const struct host_program *p, str
     n->signalled = false;
     uint32_t process = n->process[p->program] = ++r->processes;
     if (control >= 0) control_open(&n->control, h, control, n->peer->link, TO_AGENT_CONTROL, node, process);
-    struct buffer strings = {0};
+    struct buffer strings = {};
     int arguments = pack_strings(&strings, p->argv), variables = pack_strings(&strings, p->env);
-    pack_strings(&strings, (const char *const[]){p->directory ? p->directory : "", NULL});
+    pack_strings(&strings, (const char *const[]){p->directory ? p->directory : "", nullptr});
     buffer_append(&strings, p->input.data, p->input.size);
     request_for_node(h, node, TO_AGENT_SPAWN,
                      json_pack("{s:i, s:I, s:i, s:i, s:b, s:s*, s:s*, s:o, s:b}", "program", p->program, "process",
@@ -460,7 +460,7 @@ static int spawn(struct host *h, uint8_t node, const struct host_program *p, str
 static void send_signal(struct host *h, uint8_t node, uint8_t program, int signal) {
     remote_of(h)->node[node].signalled = true;
     request_for_node(h, node, TO_AGENT_SIGNAL, json_pack("{s:i, s:i}", "program", program, "signal", signal),
-                     (struct bytes){0});
+                     (struct bytes){});
 }
 
 /* A fault counts its kills when it begins. That count is taken back, until the agents have seen the nodes dead. */
@@ -472,7 +472,7 @@ static void kill_nodes(struct host *h, uint32_t nodes, uint32_t programs) {
             remote_request(
                 p, TO_AGENT_KILL,
                 json_pack("{s:I, s:I}", "nodes", (json_int_t)(nodes & p->nodes), "programs", (json_int_t)programs),
-                (struct bytes){0});
+                (struct bytes){});
     EACH_PLACE(node, nodes & first_nodes(h->layout.size))
         EACH_PLACE(i, programs & first_nodes(PROGRAMS_MAX)) r->node[node].process[i] = 0;
 }
@@ -482,7 +482,7 @@ static int set_power(struct host *h, uint8_t node, bool on, struct error *e) {
     struct remote *r = remote_of(h);
     if (r->node[node].powerless == !on) return 0;
     r->node[node].powerless = !on;
-    request_for_all(r, TO_AGENT_POWER, json_pack("{s:i, s:b}", "node", node, "on", on), (struct bytes){0});
+    request_for_all(r, TO_AGENT_POWER, json_pack("{s:i, s:b}", "node", node, "on", on), (struct bytes){});
     return r->local->power(h, node, on, e);
 }
 
@@ -508,7 +508,7 @@ static bool apply_condition(struct host *h, uint8_t node, enum fault_kind kind, 
 static struct fault_evidence count_evidence(struct host *h, uint8_t node, const struct fault_spec *spec, bool at_end) {
     if (spec->kind != FAULT_KILL && spec->kind != FAULT_POWER)
         request_for_node(h, node, TO_AGENT_COUNT, json_pack("{s:b}", "at_end", at_end), bytes_of(spec, sizeof *spec));
-    return (struct fault_evidence){0};
+    return (struct fault_evidence){};
 }
 
 struct host *remote_host_new(const struct host_user *user, struct error *e) {
@@ -516,7 +516,7 @@ struct host *remote_host_new(const struct host_user *user, struct error *e) {
     struct host_user only_clients = *user;
     only_clients.elsewhere = (1u << user->config->nodes) - 1;
     struct host *h = local_host_new(&only_clients, e);
-    if (!h) return NULL;
+    if (!h) return nullptr;
     struct remote *r = xcalloc(1, sizeof *r);
     r->host = h;
     r->local = h->ops;
@@ -528,22 +528,22 @@ struct host *remote_host_new(const struct host_user *user, struct error *e) {
     r->ops.spawn = spawn;
     r->ops.signal = send_signal;
     r->ops.kill = kill_nodes;
-    r->ops.reap = NULL;
+    r->ops.reap = nullptr;
     r->ops.power = set_power;
     r->ops.link = link_fault;
     r->ops.apply = apply_condition;
     r->ops.count = count_evidence;
-    r->ops.count_disk = NULL;
+    r->ops.count_disk = nullptr;
     h->ops = &r->ops;
     h->backend = BACKEND_HOSTS;
     h->lacks = 0; /* the controller runs no node, so only what the agents report counts */
-    user->world->no_fuse = NULL;
+    user->world->no_fuse = nullptr;
     uv_timer_init(h->loop, &r->tick);
     r->tick.data = r;
     if (start_agents(r, e) == 0 && files_open(r, e) == 0) return h;
-    user->world->caveats.machine_fault = user->world->caveats.host_problem = NULL; /* e has the reason */
+    user->world->caveats.machine_fault = user->world->caveats.host_problem = nullptr; /* e has the reason */
     free_remote(h);
-    return NULL;
+    return nullptr;
 }
 
 static void on_control_frame(void *ctx, struct channel *channel, enum wire_type type, struct bytes payload) {
@@ -553,7 +553,7 @@ static void on_control_frame(void *ctx, struct channel *channel, enum wire_type 
 }
 
 static void on_control_close(void *ctx, struct channel *channel, const char *why, bool sent_all) {
-    ((struct control *)ctx)->channel = NULL;
+    ((struct control *)ctx)->channel = nullptr;
 }
 
 void control_open(struct control *c, struct host *h, int fd, struct link *link, enum message_type message, uint8_t node,
@@ -571,7 +571,7 @@ void control_deliver(struct control *c, const struct link_message *m) {
 
 void control_close(struct control *c) {
     if (c->channel) channel_close(c->channel);
-    c->channel = NULL;
+    c->channel = nullptr;
 }
 
 void request_for_node(struct host *h, uint8_t node, enum message_type type, json_t *json, struct bytes data) {

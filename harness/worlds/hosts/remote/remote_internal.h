@@ -131,7 +131,7 @@ static inline uint64_t remote_run_ns(const struct remote *r, uint64_t ns) {
 
 /* Returns the name by which a message refers to an image: that of its folder in the cache. Accepts NULL. */
 static inline const char *image_key(const struct container_image *image) {
-    return image ? strrchr(image->entry, '/') + 1 : NULL;
+    return image ? strrchr(image->entry, '/') + 1 : nullptr;
 }
 
 static inline json_int_t message_number(const struct link_message *m, const char *key) {

@@ -69,7 +69,7 @@ static int send_entry(struct sender s, const FTSENT *entry, const char *relative
 
 int tree_read(const char *folder, const char *pattern, void (*send)(void *ctx, struct bytes piece), void *ctx,
               struct error *e) {
-    FTS *tree = fts_open((char *[]){(char *)(uintptr_t)folder, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+    FTS *tree = fts_open((char *[]){(char *)(uintptr_t)folder, nullptr}, FTS_PHYSICAL | FTS_NOCHDIR, nullptr);
     int failed = tree ? 0 : error_set(e, "cannot read %s: %s", folder, strerror(errno));
     for (FTSENT *entry; !failed && (entry = fts_read(tree));) {
         if (entry->fts_level == 1 && fnmatch(pattern, entry->fts_name, 0) != 0)

@@ -74,7 +74,7 @@ static void handle_message(struct tunnel *t, struct head h, struct bytes body) {
         struct direct_offer offer;
         struct host_state state;
         uint64_t round;
-    } m = {0};
+    } m = {};
     memcpy(&m, body.data, body.size < sizeof m ? body.size : sizeof m);
     if (h.kind == OFFER) {
         direct_add_host(t->direct, h.from, &m.offer);
@@ -119,9 +119,9 @@ struct tunnel *tunnel_new(const struct tunnel_options *o) {
 
 void tunnel_free(struct tunnel *t) {
     if (!t) return;
-    switch_tunnel(t->options.net_switch, NULL, NULL);
+    switch_tunnel(t->options.net_switch, nullptr, nullptr);
     for (uint8_t host = 0; host < t->options.hosts; host++)
-        if (t->options.link[host]) link_on_frame(t->options.link[host], NULL, NULL);
+        if (t->options.link[host]) link_on_frame(t->options.link[host], nullptr, nullptr);
     direct_free(t->direct);
     free(t);
 }
@@ -144,7 +144,7 @@ static uint8_t collect_states(struct tunnel *t, struct host_state states[TUNNEL_
         }
         states[0] = own_state(t, round);
         if (!waiting || monotonic_ns() > end_ns) return silent;
-        nanosleep(&(struct timespec){.tv_nsec = (long)ASK_INTERVAL_NS}, NULL);
+        nanosleep(&(struct timespec){.tv_nsec = (long)ASK_INTERVAL_NS}, nullptr);
     }
 }
 
@@ -182,7 +182,7 @@ int tunnel_connect(struct tunnel *t, enum tunnel_links links, struct error *e) {
 }
 
 static json_t *summarize(const struct host_state *sum, const char *used, size_t broken) {
-    struct buffer b = {0};
+    struct buffer b = {};
     if (sum->direct_frames && sum->relayed_frames)
         buffer_printf(&b, "%s: %" PRIu64 " frame%s direct, %" PRIu64 " through the controller", used,
                       sum->direct_frames, plural(sum->direct_frames), sum->relayed_frames);
@@ -201,7 +201,7 @@ static json_t *summarize(const struct host_state *sum, const char *used, size_t 
 }
 
 json_t *tunnel_report(struct tunnel *t) {
-    struct host_state states[TUNNEL_HOSTS_MAX], sum = {0};
+    struct host_state states[TUNNEL_HOSTS_MAX], sum = {};
     collect_states(t, states);
     json_t *relayed = json_array(), *broken = json_array();
     for (uint8_t a = 0; a < t->options.hosts; a++) {
@@ -212,7 +212,7 @@ json_t *tunnel_report(struct tunnel *t) {
         for (uint8_t b = a + 1; b < t->options.hosts; b++) {
             const struct direct_status *x = &states[a].direct, *y = &states[b].direct;
             json_t *list = (x->broken >> b | y->broken >> a) & 1     ? broken
-                           : (x->reached >> b & y->reached >> a) & 1 ? NULL
+                           : (x->reached >> b & y->reached >> a) & 1 ? nullptr
                                                                      : relayed;
             if (list) json_array_append_new(list, json_pack("[s,s]", t->options.name[a], t->options.name[b]));
         }

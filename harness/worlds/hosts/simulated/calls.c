@@ -71,7 +71,7 @@ void stacks_free(struct stacks *s) {
 }
 
 static void switch_to_main(struct stacks *s, struct stack *stack, bool finished) {
-    ASAN_START_SWITCH(finished ? NULL : &stack->fake_stack, s->main_bottom, s->main_size);
+    ASAN_START_SWITCH(finished ? nullptr : &stack->fake_stack, s->main_bottom, s->main_size);
     swapcontext(&stack->context, &s->main);
     ASAN_FINISH_SWITCH(stack->fake_stack, &s->main_bottom, &s->main_size);
 }
@@ -80,7 +80,7 @@ static void switch_to_main(struct stacks *s, struct stack *stack, bool finished)
 static void stack_main(unsigned high, unsigned low) {
     struct stacks *s = (struct stacks *)(uintptr_t)((uint64_t)high << 32 | low);
     struct stack *stack = s->running;
-    ASAN_FINISH_SWITCH(NULL, &s->main_bottom, &s->main_size);
+    ASAN_FINISH_SWITCH(nullptr, &s->main_bottom, &s->main_size);
     stack->body(stack->arg);
     stack->state = STACK_FREE;
     switch_to_main(s, stack, true);
@@ -94,8 +94,8 @@ static void switch_to_stack(struct stacks *s, struct stack *stack) {
     s->running = stack;
     ASAN_START_SWITCH(&s->main_fake_stack, stack->memory, STACK_BYTES);
     swapcontext(&s->main, &stack->context);
-    ASAN_FINISH_SWITCH(s->main_fake_stack, NULL, NULL);
-    s->running = NULL;
+    ASAN_FINISH_SWITCH(s->main_fake_stack, nullptr, nullptr);
+    s->running = nullptr;
 }
 
 /* Polls the descriptors of all waiting stacks with one call, and stores the results in each stack. */
@@ -180,13 +180,14 @@ static void io_kill_program(void *ctx, int program) {
 static void io_start_call(void *ctx, void *(*body)(void *), void *arg) {
     const struct simulated *host = ctx;
     struct stacks *s = host->stacks;
-    struct stack *stack = NULL;
+    struct stack *stack = nullptr;
     for (size_t i = 0; i < s->count && !stack; i++)
         if (s->list[i]->state == STACK_FREE) stack = s->list[i];
     if (!stack) {
         ARRAY_ROOM(s->list, s->count, s->capacity);
         stack = s->list[s->count++] = xcalloc(1, sizeof *stack);
-        stack->memory = mmap(NULL, STACK_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
+        stack->memory =
+            mmap(nullptr, STACK_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
         if (stack->memory == MAP_FAILED) out_of_memory(STACK_BYTES);
         mprotect(stack->memory, GUARD_BYTES, PROT_NONE);
     }

@@ -20,7 +20,7 @@ struct channels {
 static int connect_in_kernel(struct channel_hub *hub, const struct sockaddr_in *to, struct error *e) {
     const struct simulated *s = ((struct channels *)hub)->host;
     assert(kernel_find_host(s->kernel, to->sin_addr.s_addr) < s->nodes);
-    int fd = kernel_connect(s->kernel, s->calling_from, to->sin_addr.s_addr, ntohs(to->sin_port), &(uint32_t){0});
+    int fd = kernel_connect(s->kernel, s->calling_from, to->sin_addr.s_addr, ntohs(to->sin_port), &(uint32_t){});
     if (fd >= 0) return fd;
     machine_fail(s->host.user.machine, "the clients have used all file descriptors; raise ulimit -n");
     return error_set(e, "cannot create a socket");
@@ -49,7 +49,7 @@ void channels_close(struct simulated *s) {
 bool channels_run(struct simulated *s) {
     struct channel_hub *hub = s->host.hub;
     if (!hub) return false;
-    bool writes = hub->dirty != NULL;
+    bool writes = hub->dirty != nullptr;
     uint64_t events = hub->events;
     uv_run(hub->loop, UV_RUN_NOWAIT);
     return writes || hub->events != events;

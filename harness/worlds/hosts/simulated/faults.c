@@ -52,12 +52,12 @@ static void refresh_link_conditions(struct simulated *s) {
 static void link_filter_clear(struct link_filter *f) {
     filter_free(f->compiled);
     free(f->lanes);
-    *f = (struct link_filter){0};
+    *f = (struct link_filter){};
 }
 
 void conditions_end(struct simulated *s) {
     for (size_t i = 0; i < FAULTS_MAX; i++) link_filter_clear(&s->filters[i]);
-    s->events.on_segment = NULL;
+    s->events.on_segment = nullptr;
     streams_free(s->streams);
     openers_free(&s->openers);
 }
@@ -68,8 +68,8 @@ static struct link_queue *apply_filters(struct simulated *s, uint8_t from, uint8
                                         struct link_condition *c) {
     struct faults *all = s->host.user.faults;
     struct simulated_link *l = link_between(s, from, to);
-    struct link_queue *lane = NULL;
-    struct buffer frame = {0};
+    struct link_queue *lane = nullptr;
+    struct buffer frame = {};
     for (uint32_t i = 0; l->faults && i < all->slots; i++) {
         struct active_fault *f = &all->list[i];
         const struct filter *compiled = s->filters[i].compiled;
@@ -280,7 +280,7 @@ bool simulated_apply_condition(struct host *h, uint8_t node, enum fault_kind kin
 
 static struct filesystem *disk_of_node(void *ctx, uint8_t node) {
     const struct simulated *s = ctx;
-    return node < s->nodes ? s->host.node[node_of_slot(s->host.user.slots, node)].filesystem : NULL;
+    return node < s->nodes ? s->host.node[node_of_slot(s->host.user.slots, node)].filesystem : nullptr;
 }
 
 /* Returns how long a sync takes. The delay of slow reads and writes is added to it, as in the protocol simulator. */
@@ -298,7 +298,7 @@ static uint64_t faults_on_sync(void *ctx, uint8_t node, uint64_t stall_ns) {
 
 struct disk_counters simulated_count_disk(struct host *h, uint8_t node) {
     const struct simulated_node *n = &simulated_of(h)->node[node];
-    struct disk_counters d = {0};
+    struct disk_counters d = {};
     if (h->node[node].filesystem) filesystem_counters(h->node[node].filesystem, &d);
     d.syncs = n->syncs; /* includes those of files outside the disk */
     d.syncs_stalled = n->delays.syncs_stalled;
@@ -315,7 +315,7 @@ struct fault_evidence simulated_evidence(struct host *h, uint8_t node, const str
     case FAULT_PREEMPT: return kernel_preemptions(s->kernel, node);
     case FAULT_CLOCK: return (struct fault_evidence){at_end && kernel_is_running(s->kernel, node), at_end};
     case FAULT_DISK: return disk_evidence(&d);
-    default: return (struct fault_evidence){0};
+    default: return (struct fault_evidence){};
     }
 }
 

@@ -69,7 +69,7 @@ static int write_starter(const char *path, const char *program) {
 
 /* Makes a program visible that lies below /tmp, or links there. */
 static void show_program(const struct host *h, const char *program) {
-    char *real = realpath(program, NULL);
+    char *real = realpath(program, nullptr);
     for (uint32_t i = 0; i <= h->layout.size; i++) {
         confinement_show(h->confinement[i], program);
         if (real) confinement_show(h->confinement[i], real);
@@ -81,9 +81,9 @@ static void show_program(const struct host *h, const char *program) {
 static int link_program(const struct host *h, const char *earlier, const char *folder, const char *name,
                         struct error *e) {
     char *program = xformat("%s/%s", folder, name), *link = xformat(LINKS_FOLDER "/%s", name);
-    char *found = program_find(program), *standard = found ? program_find_in(STANDARD_PATH, name) : NULL;
+    char *found = program_find(program), *standard = found ? program_find_in(STANDARD_PATH, name) : nullptr;
     bool differs = found && !is_same_file(found, standard);
-    char *shadow = differs ? program_find_in(earlier, name) : NULL;
+    char *shadow = differs ? program_find_in(earlier, name) : nullptr;
     int failed = 0;
     if (differs && !shadow) {
         show_program(h, program);
@@ -102,7 +102,7 @@ static int link_folder(const struct host *h, const char *earlier, const char *fo
     /* The large system folders get no links. Their order among themselves is not kept. */
     static const char *const large[] = {"/usr/bin", "/usr/sbin", "/bin", "/sbin"};
     bool is_system = history_name_index(bytes_str(folder), large, sizeof large / sizeof *large) >= 0;
-    DIR *d = is_system ? NULL : opendir(folder);
+    DIR *d = is_system ? nullptr : opendir(folder);
     if (!d) return 0;
     int failed = 0;
     for (const struct dirent *entry; !failed && (entry = readdir(d));)
@@ -121,7 +121,7 @@ static int path_make_links(const struct host *h, struct error *e) {
     for (const char *at = path; at && *at && !failed;) {
         int size = (int)strcspn(at, ":");
         char *earlier = xformat("%.*s", (int)(at - path), path), *given = xformat("%.*s", size, at);
-        char *folder = realpath(size ? given : ".", NULL);
+        char *folder = realpath(size ? given : ".", nullptr);
         if (folder) failed = link_folder(h, earlier, folder, e);
         free(folder);
         free(given);
@@ -133,7 +133,7 @@ static int path_make_links(const struct host *h, struct error *e) {
 
 /* Like process_find, for SIMULATED_PATH. */
 static char *path_find(const char *name, struct error *e) {
-    char *found = strchr(name, '/') ? NULL : program_find_in(SIMULATED_PATH, name);
+    char *found = strchr(name, '/') ? nullptr : program_find_in(SIMULATED_PATH, name);
     return found ? found : process_find(name, e);
 }
 
@@ -151,7 +151,7 @@ static int cover_run_folder(void) {
 /* Mounts a tmpfs that only this process and its nodes see, at the same path in every run. */
 static int mount_tmpfs(struct simulated *s, struct error *e) {
     static pid_t owner; /* of the mount namespace; a worker that is forked after a run needs one of its own */
-    if (owner != getpid() && (unshare(CLONE_NEWNS) || mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL)))
+    if (owner != getpid() && (unshare(CLONE_NEWNS) || mount("none", "/", nullptr, MS_REC | MS_PRIVATE, nullptr)))
         return error_set(e, "cannot create a mount namespace: %s; run harrow as root", strerror(errno));
     if (!owner && cover_run_folder()) return error_set(e, "cannot mount memory at /run: %s", strerror(errno));
     owner = getpid();
@@ -160,7 +160,7 @@ static int mount_tmpfs(struct simulated *s, struct error *e) {
         return error_set(e, "cannot mount memory at " SIMULATED_FOLDER ": %s", strerror(errno));
     s->mounted = true;
     /* Shares the mount, so that the nodes see a disk that is mounted again after a power loss. */
-    mount("none", SIMULATED_FOLDER, NULL, MS_SHARED, NULL);
+    mount("none", SIMULATED_FOLDER, nullptr, MS_SHARED, nullptr);
     return host_make_folder(SIMULATED_FOLDER "/devices", e);
 }
 
@@ -201,7 +201,7 @@ static void save_disk(const struct simulated *s, uint8_t node) {
     char *from =
         xformat(SIMULATED_FOLDER "/%s%u", s->host.layout.nodes[node].disk[0] ? "devices/disk" : "n", node + 1u);
     char *to = xformat("%s/%s/disk", s->config->output.disks_folder, node_name(node).text);
-    const char *const copy[] = {"cp", "-aT", "--sparse=always", from, to, NULL};
+    const char *const copy[] = {"cp", "-aT", "--sparse=always", from, to, nullptr};
     struct process_options o = {.argv = copy, .output = STDERR_FILENO, .network = -1, .pass = -1};
     struct error e = {""};
     struct process *p = process_start(&o, &e);
@@ -225,7 +225,7 @@ void nodes_close(struct simulated *s) {
 }
 
 static const char *const standard_environment[] = {"PATH=" SIMULATED_PATH, "HOME=/", "LANG=C.UTF-8",
-                                                   "PYTHONHASHSEED=0",     "TZ=UTC", NULL};
+                                                   "PYTHONHASHSEED=0",     "TZ=UTC", nullptr};
 
 static int save_target_for_replay(struct simulated *s, struct error *e) {
     const struct target *t = s->host.user.target;
@@ -244,7 +244,7 @@ static int save_target_for_replay(struct simulated *s, struct error *e) {
 
 /* Finds the program, and gives it its whole environment. Without a container, it runs beside the clients. */
 static int complete_program(struct host *h, const struct host_container *c, struct kernel_program *p, struct error *e) {
-    const struct container_image *image = c ? c->image : NULL;
+    const struct container_image *image = c ? c->image : nullptr;
     host_show_command(h, c ? c->confinement : h->confinement[h->layout.size], p->argv, p->environment);
     p->environment = environment_join(image ? c->image_env : standard_environment, p->environment);
     p->path = image ? image_find_program(image, p->argv[0], p->environment, e) : path_find(p->argv[0], e);
@@ -266,7 +266,7 @@ int simulated_spawn(struct host *h, uint8_t node, const struct host_program *p, 
                                      .disk = h->layout.nodes[node].folder,
                                      .output = h->node[node].log[p->program].fd,
                                      .streams = p->streams,
-                                     .control = p->control >= 0 ? &p->control : NULL,
+                                     .control = p->control >= 0 ? &p->control : nullptr,
                                      .is_main = p->program == c->number,
                                      .is_init = host_is_init(h, node, p),
                                      .stdin_open = p->container.stdin_open,
@@ -283,11 +283,11 @@ int simulated_run_command(void *simulated, const struct third_party_tool *tool, 
     struct host *h = &s->host;
     uint8_t node = tool->node;
     bool on_node = node != NODE_NONE;
-    const struct host_container *c = on_node ? h->node[node].containers[tool->program] : NULL;
+    const struct host_container *c = on_node ? h->node[node].containers[tool->program] : nullptr;
     bool runs =
         c && (c->is_in_pod ? kernel_runs_program(s->kernel, node, c->number) : kernel_is_running(s->kernel, node));
     if (on_node && !runs) return error_set(e, TOOL_NODE_IS_DOWN);
-    const char **env = c ? environment_join(c->env, tool->env) : NULL;
+    const char **env = c ? environment_join(c->env, tool->env) : nullptr;
     struct kernel_program p = {.argv = tool->argv,
                                .environment = c ? env : tool->env,
                                .directory = c ? c->directory : SIMULATED_FOLDER,

@@ -141,7 +141,7 @@ static void begin_run(struct host *h) {
 static void run_until(struct host *h, uint64_t until_ns, const bool *stop) {
     struct simulated *s = simulated_of(h);
     struct world *w = s->world;
-    kernel_trace(s->kernel, world_is_traced(w) ? on_trace_line : NULL, s);
+    kernel_trace(s->kernel, world_is_traced(w) ? on_trace_line : nullptr, s);
     channels_schedule(s);
     enter_kernel(s);
     kernel_run(s->kernel, until_ns, stop);
@@ -285,7 +285,7 @@ static void check_machine(struct host *h) {
 static void save_replay_log(const struct simulated *s, uint8_t node, const char *log) {
     char *path = xformat("%s/%s%s" SIMULATED_REPLAY_SUFFIX, s->config->output.disks_folder, node_name(node).text,
                          strrchr(log, '/'));
-    struct buffer text = {0};
+    struct buffer text = {};
     file_read(log, SIZE_MAX, &text);
     file_write(path, bytes_of(text.data, text.size));
     buffer_free(&text);
@@ -389,5 +389,5 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
     bool failed = channels_open(s, e) || (c->output.pcap && !(o.capture = s->capture = world_capture_new(c, e)));
     if (!failed && nodes_make(s, e) == 0 && (s->kernel = kernel_new(&o, e)) && nodes_show_programs(s, e) == 0) return h;
     free_host(h);
-    return NULL;
+    return nullptr;
 }

@@ -64,5 +64,5 @@ int main(void) {
         cmocka_unit_test(a_wrong_result_makes_it_invalid),
     };
     checks_use_work_clock(true);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

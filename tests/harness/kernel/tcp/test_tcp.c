@@ -52,7 +52,7 @@ static uint64_t now_ms(void) {
 
 static void carry(struct end *to, struct tcp_segment s) {
     uint64_t arrival_ns = wire.now_ns + LATENCY_MS * NS_PER_MS + prng_below(&wire.random, wire.jitter_ns + 1);
-    void *data = s.data.size ? memcpy(xmalloc(s.data.size), s.data.data, s.data.size) : NULL;
+    void *data = s.data.size ? memcpy(xmalloc(s.data.size), s.data.data, s.data.size) : nullptr;
     s.data.data = data;
     ARRAY_ROOM(wire.queue, wire.count, wire.capacity);
     size_t i = wire.count++;
@@ -149,18 +149,18 @@ static int clear(void **state) {
     free(wire.queue);
     tcp_free(&a.tcp);
     tcp_free(&b.tcp);
-    wire = (struct wire){0};
-    a = b = (struct end){0};
+    wire = (struct wire){};
+    a = b = (struct end){};
     return 0;
 }
 
 static void begin(struct tcp_settings of_a, struct tcp_settings of_b) {
-    clear(NULL);
+    clear(nullptr);
     prng_seed(&wire.random, 1, 0);
     of_a.mss = of_b.mss = MSS;
     b.tcp.settings = of_b;
     tcp_abort(&b.tcp, 0);
-    tcp_open(&a.tcp, 0, of_a, NULL);
+    tcp_open(&a.tcp, 0, of_a, nullptr);
 }
 
 static void connect_with(struct tcp_settings of_a, struct tcp_settings of_b) {
@@ -502,5 +502,5 @@ int main(void) {
         cmocka_unit_test(every_byte_crosses_a_bad_link_and_both_ends_close),
     };
     for (size_t i = 0; i < sizeof pattern; i++) pattern[i] = (uint8_t)(i % PERIOD);
-    return cmocka_run_group_tests(tests, NULL, clear);
+    return cmocka_run_group_tests(tests, nullptr, clear);
 }

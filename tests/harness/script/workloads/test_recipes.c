@@ -45,7 +45,7 @@ static void run_recipe(const char *recipe, unsigned times) {
 static const char *outcome_of(uint32_t op) {
     static char text[400];
     const struct history *h = r->history;
-    struct buffer value = {0};
+    struct buffer value = {};
     assert_true(op < h->count);
     history_value_print(h, h->result[op], &value);
     bool failed = h->status[op] == OP_FAIL || h->status[op] == OP_INFO;
@@ -146,7 +146,7 @@ static void a_refused_or_unanswered_transaction_decides_the_outcome(void **state
         expect_outcome(cases[i].recipe, cases[i].end);
     }
     runner_free(r);
-    fake_set_up_with(NULL);
+    fake_set_up_with(nullptr);
 }
 
 static void the_history_has_the_operation_from_its_invocation_to_its_end(void **state) {
@@ -191,7 +191,7 @@ static void memory_lasts_as_long_as_the_process(void **state) {
     for (uint32_t op = 0; op < 5; op++) assert_string_equal(outcome_of(op), ends[op]);
     assert_int_equal(r->history->process[3], 2);
     runner_free(r);
-    fake_set_up_with(NULL);
+    fake_set_up_with(nullptr);
 }
 
 /* A plain read would return nil, which a check of leases cannot use. */
@@ -347,5 +347,5 @@ int main(void) {
         cmocka_unit_test(recipes_that_never_wait_end_the_run),
         cmocka_unit_test(a_generator_with_wrong_recipes_or_checks_is_refused),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -34,7 +34,7 @@ static void keys_get_the_configured_appends_and_one_final_read(void **state) {
     for (uint32_t limit = 0; limit <= 4; limit++) {
         const struct workload_config c = {
             .kind = WORKLOAD_TRANSACTIONS, .keys = 3, .clients = 1, .steps = 4, .appends_per_key = limit};
-        uint32_t appends[STRINGS_MAX] = {0}, reads[STRINGS_MAX] = {0}, unfinished = 0, keys = 0;
+        uint32_t appends[STRINGS_MAX] = {}, reads[STRINGS_MAX] = {}, unfinished = 0, keys = 0;
         struct history *h = history_new();
         run(workload_new(&c, 1), h, TRANSACTIONS, true, appends);
         run(workload_final_reads(&c), h, UINT32_MAX, false, reads);
@@ -51,5 +51,5 @@ static void keys_get_the_configured_appends_and_one_final_read(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(keys_get_the_configured_appends_and_one_final_read)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -20,7 +20,7 @@ static int without_append(void **state) {
           "return { doc = 'x', node = f, ready = f, open = f, operations = { read = f, write = f } }",
           file);
     fclose(file);
-    assert_int_equal(target_use_file(target = "plain", path, NULL), 0);
+    assert_int_equal(target_use_file(target = "plain", path, nullptr), 0);
     return remove(path);
 }
 
@@ -43,7 +43,7 @@ static int run(const char *text, uint32_t *submits, struct error *e) {
 }
 
 static void a_missing_operation_is_refused_before_the_run(void **state) {
-    struct error e = {{0}};
+    struct error e = {};
     uint32_t submits;
     assert_int_equal(run("return { workload = append { rate = 100 } }", &submits, &e), 254);
     assert_string_equal(e.text, "plain does not support the operation `append`, which lists uses");
@@ -51,7 +51,7 @@ static void a_missing_operation_is_refused_before_the_run(void **state) {
 }
 
 static void a_mix_without_the_missing_operation_runs(void **state) {
-    struct error e = {{0}};
+    struct error e = {};
     uint32_t submits;
     assert_int_equal(run("return { workload = register { rate = 100, mix = { read = 1, write = 1 } } }", &submits, &e),
                      0);
@@ -59,7 +59,7 @@ static void a_mix_without_the_missing_operation_runs(void **state) {
 }
 
 static void a_lua_generator_fails_at_the_first_missing_operation(void **state) {
-    struct error e = {{0}};
+    struct error e = {};
     uint32_t submits;
     static const char text[] =
         "local n = 0\n"
@@ -71,7 +71,7 @@ static void a_lua_generator_fails_at_the_first_missing_operation(void **state) {
 }
 
 static void the_bundled_store_refuses_custom_operations(void **state) {
-    struct error e = {{0}};
+    struct error e = {};
     uint32_t submits;
     target = "raft";
     assert_int_equal(run("return { workload = { f = 'enqueue', key = 'x', value = 1 } }", &submits, &e), 254);
@@ -87,5 +87,5 @@ int main(void) {
         cmocka_unit_test(a_lua_generator_fails_at_the_first_missing_operation),
         cmocka_unit_test(the_bundled_store_refuses_custom_operations),
     };
-    return cmocka_run_group_tests(tests, without_append, NULL);
+    return cmocka_run_group_tests(tests, without_append, nullptr);
 }

@@ -36,8 +36,8 @@ static void follow(struct rates r, struct run_counts e, double weight, uint32_t 
 }
 
 static struct odds odds_of(struct rates r, uint32_t runs_max) {
-    struct odds odds = {0};
-    follow(r, (struct run_counts){0}, 1, runs_max, &odds);
+    struct odds odds = {};
+    follow(r, (struct run_counts){}, 1, runs_max, &odds);
     return odds;
 }
 
@@ -76,5 +76,5 @@ int main(void) {
         cmocka_unit_test(a_needed_fault_is_found),
         cmocka_unit_test(the_runs_end_when_more_would_not_help),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

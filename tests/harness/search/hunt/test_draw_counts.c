@@ -66,7 +66,7 @@ static const struct feature of_protocols[] = {
     {"a slowdown, slow CPUs", 1, {"process\\.slow", "write_cost", RECOVERY}},
     {"a closed loop, narrow links", 1, {"rate = 0,", NARROW_LINKS, "throughput \\{"}},
     {"many clients far away", 1, {"clients = 600", "latency \\{"}},
-    {0},
+    {},
 };
 
 static const struct feature of_processes[] = {
@@ -79,7 +79,7 @@ static const struct feature of_processes[] = {
     {"power losses", 74, {POWER_LOSS}},
     {"full disks", 25, {"disk\\.full"}},
     {"large values, broken connections", 18, {LARGE_VALUES, "network\\.reset"}},
-    {0},
+    {},
 };
 
 /* Returns the text of each seed from 1 on. */
@@ -100,7 +100,7 @@ static uint32_t count_matches(const struct feature *f, const struct buffer *text
         regex_t pattern;
         assert_int_equal(regcomp(&pattern, f->patterns[p], REG_EXTENDED | REG_NOSUB), 0);
         for (uint32_t i = 0; i < seeds; i++)
-            lacks[i] = lacks[i] || regexec(&pattern, (const char *)texts[i].data, 0, NULL, 0) != 0;
+            lacks[i] = lacks[i] || regexec(&pattern, (const char *)texts[i].data, 0, nullptr, 0) != 0;
         regfree(&pattern);
     }
 
@@ -137,5 +137,5 @@ static void no_feature_of_the_real_process_is_starved(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(no_feature_of_a_protocol_is_starved),
                                        cmocka_unit_test(no_feature_of_the_real_process_is_starved)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

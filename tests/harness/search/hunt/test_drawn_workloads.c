@@ -44,8 +44,8 @@ static bool defines_step(const char *path, const char *step) {
 }
 
 static void expect_runnable(const char *path, const char *target, const char *workload) {
-    struct buffer text = {0};
-    struct error e = {{0}};
+    struct buffer text = {};
+    struct error e = {};
     struct run_result result;
     struct runner *r = runner_new();
     if (!draw(target, workload, &text, &e)) fail_msg("%s", e.text);
@@ -72,21 +72,21 @@ static void expect_runnable(const char *path, const char *target, const char *wo
 
 static void expect_all_runnable(const char *path, const char *target) {
     static const char before_names[] = "this target and cluster have ";
-    struct buffer unused = {0};
-    struct error e = {{0}};
+    struct buffer unused = {};
+    struct error e = {};
     if (!target_get(target, &e)) fail_msg("%s", e.text);
     if (!target_has_operation(target_of(target), "read")) return; /* it is not a store, and needs its own scenario */
     assert_false(draw(target, "unknown", &unused, &e));
     char *names = strstr(e.text, before_names), *rest;
     assert_non_null(names);
-    for (char *name = strtok_r(names + strlen(before_names), ", ", &rest); name; name = strtok_r(NULL, ", ", &rest))
+    for (char *name = strtok_r(names + strlen(before_names), ", ", &rest); name; name = strtok_r(nullptr, ", ", &rest))
         expect_runnable(path, target, name);
 }
 
 static void shipped_targets_can_run_what_they_are_offered(void **state) {
     skip_if_brief();
     glob_t files;
-    assert_int_equal(glob("targets/shipped/*.lua", 0, NULL, &files), 0);
+    assert_int_equal(glob("targets/shipped/*.lua", 0, nullptr, &files), 0);
     for (size_t i = 0; i < files.gl_pathc; i++) {
         const char *name = files.gl_pathv[i] + strlen("targets/shipped/");
         char *target = xformat("%.*s", (int)strcspn(name, "."), name);
@@ -98,5 +98,5 @@ static void shipped_targets_can_run_what_they_are_offered(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(shipped_targets_can_run_what_they_are_offered)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

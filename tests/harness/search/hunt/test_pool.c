@@ -34,7 +34,7 @@ static void pool_work(void *ctx, uint64_t index, const volatile sig_atomic_t *in
         setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
         if (s->crash_signal == 0) _exit(EXIT_INTERNAL);
         struct sigaction plain = {.sa_handler = SIG_DFL}; /* a test runner may catch it */
-        sigaction(s->crash_signal, &plain, NULL);
+        sigaction(s->crash_signal, &plain, nullptr);
         raise(s->crash_signal);
     }
     for (useconds_t t = 0; t < s->work_us && !*interrupted; t += 1000) usleep(1000);
@@ -125,7 +125,7 @@ static void run_long(void *ctx, uint64_t index, const volatile sig_atomic_t *int
                             .world = WORLD_SIM,
                             .mutant = "",
                             .observers.interrupts = interrupted};
-    worker_run(NULL, &o, o.seed, o.observers.interrupts, out, NULL);
+    worker_run(nullptr, &o, o.seed, o.observers.interrupts, out, nullptr);
 }
 
 static void long_run_ends(void *ctx, const struct pool_report *r) {
@@ -173,7 +173,7 @@ static void starve(void *ctx, uint64_t index, const volatile sig_atomic_t *inter
 }
 
 static void judge_slowly(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
-    pool_heartbeat(NULL, 1, &(struct history){0});
+    pool_heartbeat(nullptr, 1, &(struct history){});
     for (clock_t began = clock(); clock() - began < 2 * CLOCKS_PER_SEC;) continue;
 }
 
@@ -250,5 +250,5 @@ int main(void) {
         cmocka_unit_test(the_early_limit_for_a_hang_ends_with_the_main_phase),
         cmocka_unit_test(a_suspended_hunt_is_not_a_hang),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -13,7 +13,7 @@
 static struct plan_origin origin = {.check = ""};
 
 static int load_origin(void **state) {
-    origin.script = load_text("", NULL, NULL);
+    origin.script = load_text("", nullptr, nullptr);
     origin.scenario = script_scenario(origin.script);
     return 0;
 }
@@ -31,7 +31,7 @@ static struct plan empty_plan(void) {
 /* Leaves the written scenario in `text`. */
 static struct script *write_and_load(const struct plan *p, struct buffer *text) {
     struct error e;
-    struct script *s = script_load("plan.lua", plan_write(p, text).scenario_text, NULL, &e);
+    struct script *s = script_load("plan.lua", plan_write(p, text).scenario_text, nullptr, &e);
     if (!s) fail_msg("%s, for:\n%s", e.text, text->data);
     return s;
 }
@@ -67,7 +67,7 @@ static void expect_field_survives(const struct fault_field *row, enum fault_kind
     struct plan p = empty_plan();
     p.events = &event;
     p.events_count = 1;
-    struct buffer text = {0};
+    struct buffer text = {};
     struct error e;
     struct script *s = write_and_load(&p, &text);
     struct quiet_world *w = quiet_world_new(p.world.nodes);
@@ -93,7 +93,7 @@ static void every_field_of_every_fault_survives_a_timeline(void **state) {
 }
 
 static void expect_world_survives(const struct plan *p) {
-    struct buffer text = {0};
+    struct buffer text = {};
     struct script *s = write_and_load(p, &text);
     const struct world_config *back = &script_scenario(s)->world;
     EACH_SETTING(row)
@@ -143,7 +143,7 @@ static void settings_with_several_members_survive_too(void **state) {
                                          regions};
     for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
         char *text = xformat("return { workload = register {}, %s }", fields[i]);
-        struct script *s = load_text(text, NULL, NULL);
+        struct script *s = load_text(text, nullptr, nullptr);
         struct plan p = empty_plan();
         assert_non_null(s);
         p.world = script_scenario(s)->world;

@@ -65,14 +65,14 @@ static bool apply(struct host *h, uint8_t node, enum fault_kind kind, const stru
 }
 
 static struct fault_evidence count(struct host *h, uint8_t node, const struct fault_spec *spec, bool at_end) {
-    return (struct fault_evidence){0};
+    return (struct fault_evidence){};
 }
 
 static void check_machine(struct host *h) {
 }
 
 static void free_host(struct host *h) {
-    host_close_nodes(h, NULL);
+    host_close_nodes(h, nullptr);
     folder_remove(folder);
     heap_free(&of(h)->timers);
     free(h);

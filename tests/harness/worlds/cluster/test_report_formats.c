@@ -19,7 +19,7 @@
 
 /* A question mark follows a message that may be only a log. */
 static void expect_failures(struct failed_tests *all, const char *expected) {
-    struct buffer found = {0};
+    struct buffer found = {};
     for (size_t i = 0; i < all->count; i++)
         buffer_printf(&found, "[%s|%s]%s", all->list[i].test, all->list[i].message, all->list[i].may_be_log ? "?" : "");
     assert_string_equal(buffer_text(&found), expected);
@@ -34,14 +34,14 @@ static void read_output(struct failed_tests *all, struct bytes output) {
 }
 
 static void expect_junit(const char *xml, const char *expected) {
-    struct failed_tests all = {0};
+    struct failed_tests all = {};
     struct error e;
     assert_int_equal(failed_tests_read_junit(&all, bytes_str(xml), &e), 0);
     expect_failures(&all, expected);
 }
 
 static void expect_refusal(const char *xml, const char *cause) {
-    struct failed_tests all = {0};
+    struct failed_tests all = {};
     struct error e;
     assert_int_equal(failed_tests_read_junit(&all, bytes_str(xml), &e), -1);
     if (!strstr(e.text, cause)) fail_msg("%s", e.text);
@@ -49,13 +49,13 @@ static void expect_refusal(const char *xml, const char *cause) {
 }
 
 static void expect_tap(const char *output, const char *expected) {
-    struct failed_tests all = {0};
+    struct failed_tests all = {};
     read_output(&all, bytes_str(output));
     expect_failures(&all, expected);
 }
 
 static void skipped_tests_are_found_in_each_format(void **state) {
-    struct skipped_tests found = {0};
+    struct skipped_tests found = {};
     struct error e;
     skipped_tests_read_output(&found, "1..5\nok 1 - lists\nok 2 - pays # SKIP no bank\n  ok 3 ships # skip\n"
                                       "ok 4 # skip no name\nok 5 - later # todo\n1..0 # SKIP all\n"
@@ -73,7 +73,7 @@ enum form { AS_RECORDED, WITH_CRLF, WITH_CR, WITH_MARK, IN_UTF_16, FORMS };
 
 /* Beyond ASCII, UTF-16 gets only U+FFFD right, which Go writes for the escape character. */
 static void read_recorded(const char *name, const char *extension, enum form form, struct buffer *out) {
-    struct buffer file = {0};
+    struct buffer file = {};
     char *path = xformat(RECORDED "%s.%s", name, extension);
     assert_int_equal(file_read(path, 1 << 20, &file), 0);
     out->size = 0;
@@ -91,9 +91,9 @@ static void read_recorded(const char *name, const char *extension, enum form for
 
 /* `xml` and `output` name the two recordings of one execution; each may be NULL. */
 static void expect_recorded(const char *xml, const char *output, const char *expected) {
-    struct buffer file = {0};
+    struct buffer file = {};
     for (enum form form = 0; form < FORMS; form++) {
-        struct failed_tests all = {0};
+        struct failed_tests all = {};
         struct error e;
         if (xml) {
             read_recorded(xml, "xml", form, &file);
@@ -190,7 +190,7 @@ static void expect_go(const char *suite, const char *expected) {
     static const char *const options[] = {"", "-verbose", "-json"};
     for (size_t i = 0; i < sizeof options / sizeof *options; i++) {
         char *name = xformat("go-%s%s", suite, options[i]);
-        expect_recorded(NULL, name, expected);
+        expect_recorded(nullptr, name, expected);
         free(name);
     }
 }
@@ -210,8 +210,8 @@ static void go_gives_the_same_reasons_in_each_form(void **state) {
                     "[shop/pay.TestTwice|connection refused]?[shop/pay.TestTwice|charged twice]?"
                     "[shop/pay.TestParallelA|connection refused][shop/pay.TestParallelB|charged twice]");
     expect_go("testify", testify);
-    expect_recorded(NULL, "gotestsum-testify", testify);
-    expect_recorded("gotestsum-testify", NULL,
+    expect_recorded(nullptr, "gotestsum-testify", testify);
+    expect_recorded("gotestsum-testify", nullptr,
                     "[shop.TestWithTimeout|Error: Received unexpected error: connection refused]"
                     "[shop.TestColours|charged twice]");
 }
@@ -233,7 +233,7 @@ static void go_counts_each_early_end(void **state) {
 
 static void node_counts_a_parent_with_its_own_error(void **state) {
     (void)state;
-    expect_recorded(NULL, "node-shop",
+    expect_recorded(nullptr, "node-shop",
                     "[is paid|connection refused][an order|Expected values to be strictly equal: 1000 !== 500]"
                     "[pays #1|connection refused][pays|connection refused][a hook|" CORRUPT "]"
                     "[bare|][colours|charged twice]");
@@ -241,10 +241,10 @@ static void node_counts_a_parent_with_its_own_error(void **state) {
                     "[test.is paid|connection refused][test.pays #1|connection refused][test.pays|connection refused]"
                     "[test.bare|][test.colours|charged twice]"
                     "[an order|Expected values to be strictly equal: 1000 !== 500][a hook|" CORRUPT "]");
-    expect_recorded(NULL, "node-late", "[pays|connection refused]" REST("Error: charged twice"));
+    expect_recorded(nullptr, "node-late", "[pays|connection refused]" REST("Error: charged twice"));
     expect_recorded("node-late", "node-late", "[test.pays|connection refused]" REST("Error: charged twice"));
-    expect_recorded(NULL, "node-load", "[/shop/load.test.js|Error: connection refused]");
-    expect_recorded("node-load", NULL, "[test./shop/load.test.js|]");
+    expect_recorded(nullptr, "node-load", "[/shop/load.test.js|Error: connection refused]");
+    expect_recorded("node-load", nullptr, "[test./shop/load.test.js|]");
 }
 
 static void surefire_counts_each_attempt(void **state) {
@@ -262,7 +262,7 @@ static void surefire_counts_each_attempt(void **state) {
 
 static void bats_quotes_no_code(void **state) {
     (void)state;
-    expect_recorded(NULL, "bats", "[total|][pay|failed with status 7 connection refused][two lines|]");
+    expect_recorded(nullptr, "bats", "[total|][pay|failed with status 7 connection refused][two lines|]");
     expect_recorded("bats", "bats",
                     "[shop.bats.total|][shop.bats.pay|failed with status 7 connection refused][shop.bats.two lines|]");
 }
@@ -271,8 +271,8 @@ static void perl_counts_an_early_end(void **state) {
     (void)state;
     static const char *const ends[] = {"perl-bail", "perl-dies", "perl-unplanned"};
     for (size_t i = 0; i < sizeof ends / sizeof *ends; i++)
-        expect_recorded(NULL, ends[i], "[pay|got: 'connection refused' expected: '']" REST(CORRUPT) "?");
-    expect_recorded(NULL, "perl-shop",
+        expect_recorded(nullptr, ends[i], "[pay|got: 'connection refused' expected: '']" REST(CORRUPT) "?");
+    expect_recorded(nullptr, "perl-shop",
                     "[pay without a timeout|got: 'connection refused' expected: '']"
                     "[total|got: '1000' expected: '500'][bare|]");
 }
@@ -296,5 +296,5 @@ int main(void) {
         cmocka_unit_test(perl_counts_an_early_end),
         cmocka_unit_test(skipped_tests_are_found_in_each_format),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -23,7 +23,7 @@ static void start(struct target target) {
     struct error e;
     kept = target;
     if (c) fake_cluster_free(c);
-    c = fake_cluster_new(&kept, NULL, &e);
+    c = fake_cluster_new(&kept, nullptr, &e);
     assert_non_null(c);
     c->machine.handicap = (struct error){""}; /* valgrind makes the soft limit on files a hard one */
     n2 = &fake_host_of(c)->node[N2];
@@ -36,7 +36,7 @@ static int set_up(void **state) {
 
 static int tear_down(void **state) {
     fake_cluster_free(c);
-    c = NULL;
+    c = nullptr;
     return 0;
 }
 
@@ -74,8 +74,8 @@ static void a_node_that_exits_is_restarted_after_a_second(void **state) {
 }
 
 static void a_killed_node_stays_down_until_the_last_fault_ends(void **state) {
-    uint32_t first = begin(FAULT_KILL, (struct kill_condition){0}),
-             second = begin(FAULT_KILL, (struct kill_condition){0});
+    uint32_t first = begin(FAULT_KILL, (struct kill_condition){}),
+             second = begin(FAULT_KILL, (struct kill_condition){});
     wait_for(5000 * MS);
     assert_int_equal(end(first), 1);
     assert_false(n2->runs);
@@ -111,8 +111,8 @@ static void failed_starts_are_a_second_apart(void **state) {
 }
 
 static void a_restarted_node_is_paused_again(void **state) {
-    uint32_t pause = begin(FAULT_PAUSE, (struct kill_condition){0});
-    end(begin(FAULT_KILL, (struct kill_condition){0}));
+    uint32_t pause = begin(FAULT_PAUSE, (struct kill_condition){});
+    end(begin(FAULT_KILL, (struct kill_condition){}));
     assert_true(n2->starts == 2 && n2->paused);
     assert_true(end(pause) > 0);
     assert_false(n2->paused);
@@ -121,7 +121,7 @@ static void a_restarted_node_is_paused_again(void **state) {
 static void a_kill_does_not_hide_an_exit_just_before_it(void **state) {
     n2->exited = true;
     n2->exit_status = SIGSEGV;
-    assert_int_equal(end(begin(FAULT_KILL, (struct kill_condition){0})), 0);
+    assert_int_equal(end(begin(FAULT_KILL, (struct kill_condition){})), 0);
     assert_contains(c->violation, "n2 died of signal 11");
 }
 
@@ -157,7 +157,7 @@ static void only_some_exits_of_a_bundled_node_are_crashes(void **state) {
         {SIGBUS, 0, true, true}, {SIGFPE, 0, false, true}, {SIGKILL, 0, false, false}, {SIGTERM, 0, true, false},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        set_up(NULL);
+        set_up(nullptr);
         if (cases[i].terminated) begin(FAULT_KILL, (struct kill_condition){.grace_ns = MS});
         fake_node_exits(c, N2, W_EXITCODE(cases[i].code, cases[i].signal));
         if ((*c->violation != 0) != cases[i].crash) fail_msg("case %zu: %s", i, last_note());
@@ -193,7 +193,7 @@ static void what_the_machine_did_is_not_blamed_on_the_node(void **state) {
     fake_node_exits(c, N2, SIGKILL);
     assert_string_equal(c->world.caveats.machine_fault,
                         "n2 was killed with SIGKILL by another program or by itself, not by harrow");
-    c->world.caveats.machine_fault = NULL;
+    c->world.caveats.machine_fault = nullptr;
     n2->spawn_error = "x: cannot start it: Resource temporarily unavailable";
     n2->spawn_errno = EACCES; /* errno decides, not the message */
     wait_for(1000 * MS);
@@ -214,12 +214,12 @@ static void with_a_silent_node(struct fake_host *h) {
 static void a_cluster_that_does_not_start_names_the_node(void **state) {
     struct error e;
     fake_cluster_free(c);
-    c = NULL;
-    assert_null(fake_cluster_new(&(struct target){0}, without_a_program, &e));
+    c = nullptr;
+    assert_null(fake_cluster_new(&(struct target){}, without_a_program, &e));
     assert_string_equal(e.text, "the cluster did not start: n2 did not start: there is no program");
-    assert_null(fake_cluster_new(&(struct target){0}, with_a_silent_node, &e));
+    assert_null(fake_cluster_new(&(struct target){}, with_a_silent_node, &e));
     assert_contains(e.text, "n2 still does not answer requests after 1 simulated seconds");
-    set_up(NULL);
+    set_up(nullptr);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -241,5 +241,5 @@ int main(void) {
         TEST(what_the_machine_did_is_not_blamed_on_the_node),
         TEST(a_cluster_that_does_not_start_names_the_node),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

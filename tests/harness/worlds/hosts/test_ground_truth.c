@@ -40,14 +40,14 @@ struct stage {
 };
 
 static void enter(int namespace) {
-    struct error e = {{0}};
+    struct error e = {};
     if (network_enter(namespace, &e)) fail_msg("%s", e.text);
 }
 
 static void stage_open(struct stage *t, const char *pcap_folder) {
     if (unavailable) skip_because(unavailable);
-    struct error e = {{0}};
-    *t = (struct stage){0};
+    struct error e = {};
+    *t = (struct stage){};
     if (network_make(&t->network, &(struct network_options){.endpoints = ENDPOINTS}, &e)) fail_msg("%s", e.text);
     enter(t->network.fabric);
     struct switch_options o = {.endpoints = ENDPOINTS, .seed = 1, .pcap_folder = pcap_folder};
@@ -65,8 +65,8 @@ static void stage_close(struct stage *t) {
 }
 
 static uint32_t rule(struct stage *t, uint32_t from, uint32_t to, struct link_condition c, const char *filter) {
-    struct error e = {{0}};
-    uint32_t links[ENDPOINTS_MAX] = {0};
+    struct error e = {};
+    uint32_t links[ENDPOINTS_MAX] = {};
     links[from] = UINT32_C(1) << to;
     uint32_t id = switch_rule_add(t->s, links, &c, filter, &e);
     if (!id) fail_msg("%s", e.text);
@@ -178,8 +178,8 @@ static void captures_at_both_ends_of_a_cut_show_not_one_frame_across(void **stat
         uint64_t received = seen_from(&t, witness[end], 1 - end, CUT_FRAMES);
         assert_int_equal(received, CUT_FRAMES);
     }
-    uint32_t there = rule(&t, 0, 1, (struct link_condition){.cut = true}, NULL);
-    uint32_t back = rule(&t, 1, 0, (struct link_condition){.cut = true}, NULL);
+    uint32_t there = rule(&t, 0, 1, (struct link_condition){.cut = true}, nullptr);
+    uint32_t back = rule(&t, 1, 0, (struct link_condition){.cut = true}, nullptr);
     /* all frames from before the cut have been read */
     for (uint32_t end = 0; end < 2; end++) seen_from(&t, witness[end], 0, 0);
     for (uint32_t sender = 0; sender < 2; sender++) { /* each kind of observation needs its own traffic */
@@ -226,17 +226,17 @@ struct wall { /* an echo server */
 
 static void *send_back(void *ctx) {
     const struct wall *w = ctx;
-    int fd = accept(w->listener, NULL, NULL);
+    int fd = accept(w->listener, nullptr, nullptr);
     char bytes[64];
     double spread = 0.5;
     for (ssize_t got; (got = recv(fd, bytes, sizeof bytes, 0)) > 0;) {
         uint64_t wait_ns = w->delay_ns - w->jitter_ns + (uint64_t)(2 * spread * (double)w->jitter_ns);
         spread += spread + GOLDEN_RATIO < 1 ? GOLDEN_RATIO : GOLDEN_RATIO - 1;
-        if (wait_ns) clock_nanosleep(CLOCK_MONOTONIC, 0, &(struct timespec){.tv_nsec = (long)wait_ns}, NULL);
+        if (wait_ns) clock_nanosleep(CLOCK_MONOTONIC, 0, &(struct timespec){.tv_nsec = (long)wait_ns}, nullptr);
         if (send(fd, bytes, (size_t)got, MSG_NOSIGNAL) != got) break;
     }
     close(fd);
-    return NULL;
+    return nullptr;
 }
 
 /* Repeatedly sends a byte and a newline and awaits the echo; prints each round trip in microseconds. */
@@ -252,13 +252,13 @@ struct shell {
 };
 
 static struct shell start_shell(const struct stage *t, int number) {
-    struct error e = {{0}};
+    struct error e = {};
     char port[16], rounds[16];
     int ends[2];
     assert_int_equal(pipe2(ends, O_CLOEXEC), 0);
     snprintf(port, sizeof port, "%d", PORT + number);
     snprintf(rounds, sizeof rounds, "%d", ROUNDS);
-    const char *const argv[] = {"bash", "-c", player, "shell", t->network.address[1], port, rounds, NULL};
+    const char *const argv[] = {"bash", "-c", player, "shell", t->network.address[1], port, rounds, nullptr};
     struct process_options o = {.argv = argv, .output = ends[1], .network = t->network.endpoint[0], .pass = -1};
     struct shell s = {process_start(&o, &e), ends[0]};
     if (!s.process) fail_msg("%s", e.text);
@@ -306,13 +306,13 @@ static void play(struct stage *t, int players, uint64_t delay_ns, uint64_t jitte
             walls[i].jitter_ns = jitter_ns;
         }
         assert_int_equal(listen(walls[i].listener, 1), 0);
-        assert_int_equal(pthread_create(&walls[i].thread, NULL, send_back, &walls[i]), 0);
+        assert_int_equal(pthread_create(&walls[i].thread, nullptr, send_back, &walls[i]), 0);
         shells[i] = start_shell(t, i);
     }
     for (int way = 0; way < WAYS; way++) trips[way].count = 0;
     for (int i = 0; i < WAYS * players; i++) {
         read_round_trips(&shells[i], &trips[i % WAYS]);
-        pthread_join(walls[i].thread, NULL);
+        pthread_join(walls[i].thread, nullptr);
         close(walls[i].listener);
     }
     for (int i = 0; i < players; i++) assert_true(switch_rule_remove(t->s, rules[i]).affected >= ROUNDS);
@@ -341,7 +341,7 @@ static void assert_between(const struct trips trips[WAYS], size_t percent, uint6
 static void a_shell_measures_a_delay_of_50_ms(void **state) {
     static struct trips trips[WAYS];
     struct stage t;
-    stage_open(&t, NULL);
+    stage_open(&t, nullptr);
     play(&t, 1, 50 * NS_PER_MS, 0, trips);
     assert_true(trips[BY_SWITCH].us[0] >= 50000);
     assert_between(trips, 50, 50000);
@@ -353,7 +353,7 @@ static void a_shell_measures_a_delay_of_50_ms(void **state) {
 static void a_shell_measures_10_ms_of_jitter_around_50_ms(void **state) {
     static struct trips trips[WAYS];
     struct stage t;
-    stage_open(&t, NULL);
+    stage_open(&t, nullptr);
     play(&t, PLAYERS, 50 * NS_PER_MS, 10 * NS_PER_MS, trips);
     assert_true(trips[BY_SWITCH].us[0] >= 40000);
     assert_between(trips, 10, 42000);
@@ -363,7 +363,7 @@ static void a_shell_measures_10_ms_of_jitter_around_50_ms(void **state) {
 }
 
 int main(void) {
-    struct error e = {{0}};
+    struct error e = {};
     unavailable = namespaces_unavailable();
     if (!unavailable && namespaces_enter(&e)) {
         fprintf(stderr, "%s\n", e.text);
@@ -376,5 +376,5 @@ int main(void) {
         cmocka_unit_test(a_shell_measures_a_delay_of_50_ms),
         cmocka_unit_test(a_shell_measures_10_ms_of_jitter_around_50_ms),
     };
-    return cmocka_run_group_tests_name("ground truth", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("ground truth", tests, nullptr, nullptr);
 }

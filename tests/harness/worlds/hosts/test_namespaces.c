@@ -75,7 +75,7 @@ static void require_namespaces(void) {
 static int enter_and(void (*body)(int), int argument) {
     pid_t pid = fork();
     if (pid == 0) {
-        struct error e = {{0}};
+        struct error e = {};
         become_ordinary();
         if (namespaces_enter(&e)) {
             fprintf(stderr, "%s\n", e.text);
@@ -99,15 +99,15 @@ static ino_t net_outside, pid_outside, mnt_outside;
 
 static void check_inside(int argument) {
     char self[16] = "";
-    CHECK(namespaces_inside() && namespaces_unavailable() == NULL);
+    CHECK(namespaces_inside() && namespaces_unavailable() == nullptr);
     CHECK(geteuid() == 0);
     CHECK(getppid() == 1);
     CHECK(readlink("/proc/self", self, sizeof self - 1) > 0 && atoi(self) == getpid());
     CHECK(inode_of("/proc/self/ns/net") != net_outside);
     CHECK(inode_of("/proc/self/ns/pid") != pid_outside);
     CHECK(inode_of("/proc/self/ns/mnt") != mnt_outside);
-    CHECK(namespaces_enter(NULL) == 0 && getppid() == 1); /* the second call does nothing */
-    CHECK(mount("none", "/tmp", "tmpfs", 0, NULL) == 0);  /* and is not seen outside */
+    CHECK(namespaces_enter(nullptr) == 0 && getppid() == 1); /* the second call does nothing */
+    CHECK(mount("none", "/tmp", "tmpfs", 0, nullptr) == 0);  /* and is not seen outside */
     CHECK(mkdir("/tmp/only-inside", 0700) == 0);
 }
 
@@ -147,7 +147,7 @@ static void leave_orphans(int orphans) {
             if (fork() == 0) _exit(0);
             _exit(0);
         }
-    while (waitpid(-1, NULL, 0) > 0) continue;
+    while (waitpid(-1, nullptr, 0) > 0) continue;
     /* init inherits the grandchildren, and must reap them. */
     for (int zombies = 1; zombies;) {
         zombies = 0;
@@ -171,7 +171,7 @@ static void without_namespaces_it_says_why(void **state) {
     require_namespaces();
     pid_t pid = fork();
     if (pid == 0) {
-        struct error e = {{0}};
+        struct error e = {};
         become_ordinary();
         CHECK(unshare(CLONE_NEWUSER) == 0);
         FILE *f = fopen("/proc/sys/user/max_net_namespaces", "w");
@@ -193,7 +193,7 @@ static void expect_refusal(void (*prepare)(void), const char *advice) {
     require_namespaces();
     pid_t pid = fork();
     if (pid == 0) {
-        struct error e = {{0}};
+        struct error e = {};
         prepare();
         CHECK(namespaces_enter(&e) == -1);
         if (!strstr(e.text, advice)) fprintf(stderr, "%s\n", e.text), _exit(98);
@@ -216,7 +216,7 @@ static void a_chroot_is_not_reported_as_missing_privileges(void **state) {
 
 static void lose_rights(void) {
     struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
-    struct __user_cap_data_struct none[_LINUX_CAPABILITY_U32S_3] = {{0}};
+    struct __user_cap_data_struct none[_LINUX_CAPABILITY_U32S_3] = {};
     CHECK(syscall(SYS_capset, &header, none) == 0);
 }
 
@@ -237,8 +237,8 @@ static void count_signals(int ready, int go) {
     char byte;
     struct sigaction action = {.sa_handler = count_signal, .sa_flags = SA_RESTART};
     signal_pipe = ready;
-    sigaction(SIGTERM, &action, NULL);
-    sigaction(SIGINT, &action, NULL);
+    sigaction(SIGTERM, &action, nullptr);
+    sigaction(SIGINT, &action, nullptr);
     CHECK(write(ready, "r", 1) == 1);
     CHECK(read(go, &byte, 1) == 1);
     _exit(40 + signals_seen);
@@ -259,7 +259,7 @@ static void a_signal_to_outer_reaches_inside(void **state) {
     pid_t pid = fork();
     if (pid == 0) {
         become_ordinary();
-        CHECK(namespaces_enter(NULL) == 0);
+        CHECK(namespaces_enter(nullptr) == 0);
         count_signals(ready[1], go[0]);
     }
     expect_byte(ready[0], 'r');
@@ -278,10 +278,10 @@ static void ctrl_c_reaches_inside_once_and_outer_outlives_it(void **state) {
     require_namespaces();
     int ready[2], go[2], status, terminal;
     assert_int_equal(pipe(ready) | pipe(go), 0);
-    pid_t pid = forkpty(&terminal, NULL, NULL, NULL);
+    pid_t pid = forkpty(&terminal, nullptr, nullptr, nullptr);
     if (pid == 0) {
         become_ordinary();
-        CHECK(namespaces_enter(NULL) == 0);
+        CHECK(namespaces_enter(nullptr) == 0);
         count_signals(ready[1], go[0]);
     }
     expect_byte(ready[0], 'r');
@@ -299,11 +299,11 @@ static void a_hang_up_ends_it(void **state) {
     require_namespaces();
     int ready[2], status, terminal;
     assert_int_equal(pipe(ready), 0);
-    pid_t pid = forkpty(&terminal, NULL, NULL, NULL);
+    pid_t pid = forkpty(&terminal, nullptr, nullptr, nullptr);
     if (pid == 0) {
         signal(SIGHUP, SIG_DFL); /* nohup ignores it */
         become_ordinary();
-        CHECK(namespaces_enter(NULL) == 0);
+        CHECK(namespaces_enter(nullptr) == 0);
         CHECK(write(ready[1], "r", 1) == 1);
         for (;;) pause();
     }
@@ -322,7 +322,7 @@ static pid_t child_of(pid_t parent) {
         char path[300];
         int pid, its_parent = 0;
         snprintf(path, sizeof path, "/proc/%s/stat", entry->d_name);
-        FILE *f = atoi(entry->d_name) ? fopen(path, "r") : NULL;
+        FILE *f = atoi(entry->d_name) ? fopen(path, "r") : nullptr;
         if (!f) continue;
         if (fscanf(f, "%d %*s %*c %d", &pid, &its_parent) == 2 && its_parent == parent) found = pid;
         fclose(f);
@@ -341,7 +341,7 @@ static pid_t first_child_of(pid_t init) {
         char path[300], line[256];
         int parent = 0, inner = INT_MAX;
         snprintf(path, sizeof path, "/proc/%s/status", entry->d_name);
-        FILE *f = atoi(entry->d_name) ? fopen(path, "r") : NULL;
+        FILE *f = atoi(entry->d_name) ? fopen(path, "r") : nullptr;
         if (!f) continue;
         while (fgets(line, sizeof line, f)) {
             sscanf(line, "PPid: %d", &parent);
@@ -387,8 +387,8 @@ static uint32_t processes_in(ino_t net) {
 /* Runs inside: creates a network, a mount, and a daemon that has left its session. All processes hold `alive`. */
 static void settle(int alive) {
     struct network n;
-    CHECK(network_make(&n, &(struct network_options){.endpoints = 3}, NULL) == 0);
-    CHECK(mount("none", "/tmp", "tmpfs", 0, NULL) == 0);
+    CHECK(network_make(&n, &(struct network_options){.endpoints = 3}, nullptr) == 0);
+    CHECK(mount("none", "/tmp", "tmpfs", 0, nullptr) == 0);
     if (fork() == 0) {
         setsid();
         if (fork()) _exit(0);
@@ -406,7 +406,7 @@ static void kill_link_of_chain(uint32_t link) {
     pid_t chain[3] = {fork()};
     if (chain[0] == 0) {
         become_ordinary();
-        CHECK(namespaces_enter(NULL) == 0);
+        CHECK(namespaces_enter(nullptr) == 0);
         settle(alive[1]);
     }
     close(alive[1]);
@@ -447,7 +447,7 @@ static void nothing_outlives_inside(void **state) {
 }
 
 static struct ifreq ask(int fd, const char *interface, unsigned long what) {
-    struct ifreq r = {0};
+    struct ifreq r = {};
     snprintf(r.ifr_name, sizeof r.ifr_name, "%s", interface);
     CHECK(ioctl(fd, what, &r) == 0);
     return r;
@@ -479,7 +479,7 @@ static void check_endpoint(const struct network *n, uint32_t i) {
     char address[16];
     snprintf(address, sizeof address, "10.77.0.%u", i + 1);
     CHECK(strcmp(n->address[i], address) == 0);
-    CHECK(network_enter(n->endpoint[i], NULL) == 0);
+    CHECK(network_enter(n->endpoint[i], nullptr) == 0);
     int fd = socket(AF_INET, SOCK_DGRAM, 0);
     struct ifreq r = ask(fd, "eth0", SIOCGIFADDR);
     CHECK(((struct sockaddr_in *)&r.ifr_addr)->sin_addr.s_addr == inet_addr(address));
@@ -498,7 +498,7 @@ static void check_endpoint(const struct network *n, uint32_t i) {
 }
 
 static void make_and_look(int argument) {
-    struct error e = {{0}};
+    struct error e = {};
     struct network n, second;
     ino_t own = inode_of("/proc/self/ns/net");
     struct timespec t0, t1;
@@ -512,9 +512,9 @@ static void make_and_look(int argument) {
     int home = open("/proc/self/ns/net", O_RDONLY);
     for (uint32_t i = 0; i < n.endpoints; i++) check_endpoint(&n, i);
     for (uint32_t i = 0; i < second.endpoints; i++) check_endpoint(&second, i);
-    CHECK(network_enter(n.fabric, NULL) == 0);
+    CHECK(network_enter(n.fabric, nullptr) == 0);
     for (uint32_t i = 0; i < n.endpoints; i++) CHECK(if_nametoindex(n.interface[i]) != 0);
-    CHECK(network_enter(home, NULL) == 0);
+    CHECK(network_enter(home, nullptr) == 0);
     network_free(&second);
     network_free(&n);
     fflush(stdout);
@@ -541,7 +541,7 @@ static bool tcp_checksum_right(const uint8_t *frame, size_t size) {
 }
 
 static int socket_in(const struct network *n, uint32_t endpoint) {
-    CHECK(network_enter(n->endpoint[endpoint], NULL) == 0);
+    CHECK(network_enter(n->endpoint[endpoint], nullptr) == 0);
     int fd = socket(AF_INET, SOCK_STREAM, 0);
     CHECK(fd >= 0);
     return fd;
@@ -551,12 +551,12 @@ static int socket_in(const struct network *n, uint32_t endpoint) {
 static void talk_over_bridge(int argument) {
     static uint8_t data[200000], frame[70000];
     struct network n;
-    struct error e = {{0}};
+    struct error e = {};
     if (network_make(&n, &(struct network_options){.endpoints = 3, .bridge = true}, &e)) {
         fprintf(stderr, "%s\n", e.text);
         _exit(97);
     }
-    CHECK(network_enter(n.fabric, NULL) == 0);
+    CHECK(network_enter(n.fabric, nullptr) == 0);
     int eye = socket(AF_PACKET, SOCK_RAW, htons(ETH_P_ALL));
     struct sockaddr_ll port = {
         .sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ALL), .sll_ifindex = (int)if_nametoindex(n.interface[1])};
@@ -567,7 +567,7 @@ static void talk_over_bridge(int argument) {
     int listener = socket_in(&n, 0), out = socket_in(&n, 1);
     CHECK(bind(listener, (struct sockaddr *)&server, sizeof server) == 0 && listen(listener, 1) == 0);
     CHECK(connect(out, (struct sockaddr *)&server, sizeof server) == 0);
-    int in = accept(listener, NULL, NULL);
+    int in = accept(listener, nullptr, nullptr);
     if (fork() == 0) {
         for (size_t sent = 0; sent < sizeof data;) {
             ssize_t wrote = write(out, data + sent, sizeof data - sent);
@@ -604,7 +604,7 @@ static void worlds_stand_side_by_side(void **state) {
     for (int i = 0; i < 3; i++)
         if ((pids[i] = fork()) == 0) {
             become_ordinary();
-            CHECK(namespaces_enter(NULL) == 0);
+            CHECK(namespaces_enter(nullptr) == 0);
             make_and_look(0);
             _exit(0);
         }
@@ -616,7 +616,7 @@ static void worlds_stand_side_by_side(void **state) {
 }
 
 static void a_lack_of_descriptors_is_reported(int argument) {
-    struct error e = {{0}};
+    struct error e = {};
     struct network n;
     int first = dup(0);
     CHECK(close(first) == 0);
@@ -650,9 +650,9 @@ int main(void) {
         cmocka_unit_test(a_failed_network_is_cleaned_up),
     };
     const struct CMUnitTest of_root[] = {cmocka_unit_test(root_in_a_container_is_not_advised_to_become_root)};
-    int failed = cmocka_run_group_tests_name("namespaces", tests, NULL, NULL);
-    failed += cmocka_run_group_tests_name("namespaces of root", of_root, NULL, NULL);
+    int failed = cmocka_run_group_tests_name("namespaces", tests, nullptr, nullptr);
+    failed += cmocka_run_group_tests_name("namespaces of root", of_root, nullptr, nullptr);
     if (geteuid() != 0) return failed;
     ordinary = true;
-    return failed + cmocka_run_group_tests_name("namespaces of an ordinary user", tests, NULL, NULL);
+    return failed + cmocka_run_group_tests_name("namespaces of an ordinary user", tests, nullptr, nullptr);
 }

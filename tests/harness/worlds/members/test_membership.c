@@ -327,7 +327,7 @@ static void a_change_waits_while_a_node_is_cut_off(void **state) {
     uint32_t change = CHANGE(.remove = N(2));
     pass(2);
     assert_int_equal(f.asks, 0);
-    membership_set_cuts(m, (uint32_t[NODES_MAX]){0});
+    membership_set_cuts(m, (uint32_t[NODES_MAX]){});
     pass(0.1);
     expect_outcome(change, OUTCOME_DONE, "");
 }
@@ -419,5 +419,5 @@ int main(void) {
         TEST(after_healing_a_change_goes_on_until_it_is_done_or_hangs),
         TEST(a_change_that_is_put_off_while_a_member_is_dead_does_not_hang),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

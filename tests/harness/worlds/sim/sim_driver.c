@@ -115,7 +115,7 @@ static void on_complete(void *ctx, const struct completion *c) {
 }
 
 void driver_init(struct driver *d, const struct world_config *c) {
-    struct error e = {0};
+    struct error e = {};
     memset(d, 0, sizeof *d);
     d->config = *c;
     d->keys = 4;
@@ -155,8 +155,8 @@ enum world_end driver_run(struct driver *d, uint32_t seconds, bool *settled) {
 
 enum verdict driver_judge(const struct driver *d, const char **why) {
     static char detail[300];
-    struct check_result r = {0};
-    check_linearizable(d->history, model_find("kv"), NULL, &r);
+    struct check_result r = {};
+    check_linearizable(d->history, model_find("kv"), nullptr, &r);
     snprintf(detail, sizeof detail, "%s", r.detail ? r.detail : "");
     enum verdict v = r.verdict;
     check_result_free(&r);
@@ -173,8 +173,8 @@ const char *driver_complaint(const struct driver *d, enum world_end end, bool se
     }
     if (end != WORLD_TIME) return "it ended early";
     if (!settled) return "it does not settle";
-    if (d->config.reads == READ_LOCAL) return NULL;
-    return driver_judge(d, &why) == VERDICT_VALID ? NULL : why;
+    if (d->config.reads == READ_LOCAL) return nullptr;
+    return driver_judge(d, &why) == VERDICT_VALID ? nullptr : why;
 }
 
 void driver_free(struct driver *d) {

@@ -26,7 +26,7 @@ static void desk_open(struct desk *d, bool pinned) {
     memset(d, 0, sizeof *d);
     d->rules = (struct client_rules){.nodes = NODES, .pinned = pinned, .backoff_ns = 20 * NS_PER_MS};
     d->history = history_new();
-    d->store = kv_new(NULL);
+    d->store = kv_new(nullptr);
     d->key = history_intern(d->history, "k");
     prng_seed(&d->prng, 1, 0);
     client_reset(&d->client, (const uint8_t[]){2, 3, 4, 0, 1}, NODES); /* its home is node 2 */
@@ -44,7 +44,7 @@ static struct client_action begins(struct desk *d, uint16_t f, struct value argu
 }
 
 static struct client_action refused(struct desk *d, enum status status, uint8_t leader) {
-    return client_on_reply(&d->client, &d->rules, d->history, &d->prng, status, leader, bytes_of(NULL, 0));
+    return client_on_reply(&d->client, &d->rules, d->history, &d->prng, status, leader, bytes_of(nullptr, 0));
 }
 
 static struct client_action times_out(struct desk *d) {
@@ -149,7 +149,7 @@ static void a_client_of_a_region_tries_the_nearest_and_comes_home(void **state) 
     }
     struct desk d;
     desk_open(&d, false);
-    d.rules = client_rules_of(&c, NULL);
+    d.rules = client_rules_of(&c, nullptr);
     client_reset(&d.client, expected[2], NODES);
     sends_to(&d, begins(&d, OP_READ, VALUE_OF_NIL), 2, true);
     sends_to(&d, times_out(&d), 4, true);
@@ -385,7 +385,7 @@ static void a_transaction_is_one_command_and_its_reads_are_filled_in(void **stat
     assert_int_equal(command(&d).ops_count, 4);
     struct client_action a = applies(&d);
     ends(&d, a, OP_OK, "");
-    struct buffer text = {0};
+    struct buffer text = {};
     history_value_print(d.history, a.completion.result, &text);
     buffer_append(&text, "", 1);
     assert_string_equal((char *)text.data,
@@ -422,7 +422,7 @@ static void a_client_skips_non_members_but_follows_a_hint_to_one(void **state) {
 
 static void a_pinned_client_of_a_removed_node_moves_to_a_voter_and_stays(void **state) {
     struct desk d;
-    struct world w = {0};
+    struct world w = {};
     desk_open(&d, true);
     d.rules.world = &w;
     begins(&d, OP_READ, VALUE_OF_NIL);
@@ -430,7 +430,7 @@ static void a_pinned_client_of_a_removed_node_moves_to_a_voter_and_stays(void **
     times_out(&d);
     assert_int_equal(d.client.node, 4);
     applies(&d);
-    w = (struct world){0};
+    w = (struct world){};
     begins(&d, OP_READ, VALUE_OF_NIL);
     assert_int_equal(d.client.node, 4);
     desk_close(&d);
@@ -473,5 +473,5 @@ int main(void) {
         cmocka_unit_test(a_transaction_is_one_command_and_its_reads_are_filled_in),
         cmocka_unit_test(a_full_store_fails_a_write_only_if_no_earlier_try_is_open),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

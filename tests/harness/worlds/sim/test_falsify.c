@@ -28,7 +28,7 @@ static void a_changed_batch_has_only_true_requests_and_own_commands(void **state
 
     uint32_t shorter = 0, longer = 0, made_up = 0;
     for (uint64_t random = 0; random < 2000; random++) {
-        struct laid_message m = {0};
+        struct laid_message m = {};
         struct pbft_message lie;
         buffer_append(&m.bytes, encoded, size);
         assert_true(pbft_protocol.lay_out(bytes_of(encoded, size), 4, &m.layout));
@@ -50,7 +50,7 @@ static void a_changed_batch_has_only_true_requests_and_own_commands(void **state
 static void every_message_of_every_protocol_has_a_layout(void **state) {
     for (size_t i = 0; protocol_at(i); i++) {
         for (uint8_t kind = 0; kind < MESSAGE_KINDS_MAX; kind++) {
-            struct message_layout l = {0};
+            struct message_layout l = {};
             if (!protocol_message_kind(protocol_at(i), kind, &l)) continue;
             assert_true(l.count > 1);
             for (const struct field_position *f = l.fields; f < l.fields + l.count; f++) {
@@ -67,5 +67,5 @@ int main(void) {
         cmocka_unit_test(a_changed_batch_has_only_true_requests_and_own_commands),
         cmocka_unit_test(every_message_of_every_protocol_has_a_layout),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -66,7 +66,7 @@ static struct runner *run_scenario(const char *name, struct bytes text, const ch
                             .sets = sets,
                             .sets_count = sets_count,
                             .invariants = true};
-    struct error e = {{0}};
+    struct error e = {};
     struct runner *r = runner_new();
     if (runner_run(r, &o, result, &e)) fail_msg("%s", e.text);
     for (const struct check_result *c = result->checks; c < result->checks + result->checks_count; c++)
@@ -80,8 +80,8 @@ static struct runner *run_geo(const char *target, const char *leader, const char
                               struct run_result *result) {
     const struct script_set sets[] = {{"jitter", "0"},    {"sync", "0"},  {"conflict", "0"},    {"time", "40"},
                                       {"leader", leader}, {"from", from}, {"clients", clients}, {"min_ops", "50"}};
-    struct error e = {{0}};
-    char *name = NULL;
+    struct error e = {};
+    char *name = nullptr;
     struct bytes text;
     assert_int_equal(script_find("geo-5", &name, &text, &e), 0);
     struct runner *r = run_scenario(name, text, target, sets, sizeof sets / sizeof *sets, result);
@@ -196,9 +196,9 @@ static void a_lost_region_takes_its_clients_along(void **state) {
     static const char *const targets[] = {"raft", "multipaxos", "paxos", "epaxos"};
     for (uint32_t t = 0; t < 4; t++) {
         struct run_result result;
-        struct runner *r = run_scenario("lost.lua", bytes_str(text), targets[t], NULL, 0, &result);
+        struct runner *r = run_scenario("lost.lua", bytes_str(text), targets[t], nullptr, 0, &result);
         const struct history *h = runner_history(r);
-        uint32_t answered[2] = {0};
+        uint32_t answered[2] = {};
         for (uint32_t op = 0; op < h->count; op++)
             answered[regions_of_process(&result.regions, h->process[op])] +=
                 h->status[op] == OP_OK && h->invoke_ns[op] > 10 * NS_PER_S && h->complete_ns[op] < 20 * NS_PER_S;
@@ -219,5 +219,5 @@ int main(void) {
         cmocka_unit_test(a_target_without_leaders_says_that_none_can_be_placed),
         cmocka_unit_test(a_lost_region_takes_its_clients_along),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -145,5 +145,5 @@ int main(void) {
         TEST(a_request_that_arrives_after_its_answer_changes_nothing),
         TEST(the_operator_hears_that_the_leader_has_given_up),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -19,7 +19,7 @@ static struct driver d; /* large */
 static uint64_t history_digest(const struct history *h) {
     uint64_t digest = h->count;
     for (uint32_t i = 0; i < h->count; i++) {
-        struct buffer text = {0};
+        struct buffer text = {};
         history_value_print(h, h->argument[i], &text);
         history_value_print(h, h->result[i], &text);
         digest = hash_mix(digest, (uint64_t)h->f[i] << 40 | (uint64_t)h->status[i] << 32 | h->process[i]);
@@ -157,7 +157,7 @@ static void same_prints(struct prints a, struct prints b) {
 }
 
 static void a_run_is_a_function_of_its_seed(void **state) {
-    struct prints last = {0};
+    struct prints last = {};
     for (uint64_t seed = first_seed(); seed < first_seed() + rounds(20); seed++) {
         struct world_config c = varied_config(seed);
         struct prints first = run_fresh(&c);
@@ -179,7 +179,7 @@ static void a_reset_world_equals_a_fresh_one(void **state) {
     before[2].invariants = false; /* goes on where it should have stopped */
     driver_init(&d, &before[0]);
     run_world(&before[0]);
-    assert_non_null(d.world->ops->violation(d.world, NULL));
+    assert_non_null(d.world->ops->violation(d.world, nullptr));
     for (uint64_t seed = 1; seed <= 8; seed++) {
         struct world_config c = varied_config(seed);
         run_again(&before[seed % 4]);
@@ -225,14 +225,14 @@ struct seen { /* in the trace; n2 is the one to look at */
 
 static void look(void *ctx, const char *text) {
     struct seen *s = ctx;
-    s->lost += strstr(text, " LO") != NULL; /* LOST, LOSES */
+    s->lost += strstr(text, " LO") != nullptr; /* LOST, LOSES */
     s->lost_to_2 += strstr(text, " LO") && strstr(text, " n2: ");
-    s->got_by_2 += strstr(text, "n2 gets from n") != NULL;
-    s->got_from_2 += strstr(text, "gets from n2: ") != NULL;
+    s->got_by_2 += strstr(text, "n2 gets from n") != nullptr;
+    s->got_from_2 += strstr(text, "gets from n2: ") != nullptr;
     s->heartbeats += strstr(text, "sends n") && strstr(text, "entries=0");
-    s->refusals += strstr(text, "gets from n2: connection refused") != NULL;
+    s->refusals += strstr(text, "gets from n2: connection refused") != nullptr;
     s->closings += strstr(text, "gets from n") && strstr(text, ": connection closed");
-    s->discards += strstr(text, "DISCARDS") != NULL;
+    s->discards += strstr(text, "DISCARDS") != nullptr;
 }
 
 /* A run under one fault, which lasts from the start to the end: ten seconds, where time is dear four. */
@@ -247,7 +247,7 @@ static struct fault_evidence run_under(const struct fault_spec *f, struct seen *
     d.world->caller.observers.trace_ctx = seen;
     uint32_t id = f ? d.world->ops->fault_begin(d.world, f, &e) : 0;
     driver_run(&d, rounds(10) < 10 ? 4 : 10, &settled);
-    if (!f) return (struct fault_evidence){0};
+    if (!f) return (struct fault_evidence){};
     struct fault_evidence evidence = d.world->ops->fault_end(d.world, id);
     assert_true(evidence.affected > 0 && evidence.affected <= evidence.offered);
     return evidence;
@@ -272,7 +272,7 @@ static void a_cut_also_stops_what_is_under_way(void **state) {
     struct world_config c = driver_config(3);
     c.latency_ns = 100 * NS_PER_MS;
     c.election_timeout_ns = NS_PER_S;
-    struct seen s = {0};
+    struct seen s = {};
     struct error e;
     bool settled;
     driver_init(&d, &c);
@@ -294,7 +294,7 @@ static void a_reset_loses_frames_in_flight_and_for_one_round_trip(void **state) 
     c.latency_ns = 100 * NS_PER_MS;
     c.jitter_ns = 0;
     c.election_timeout_ns = NS_PER_S;
-    struct seen s = {0};
+    struct seen s = {};
     struct error e;
     bool settled;
     driver_init(&d, &c);
@@ -317,7 +317,7 @@ static void a_reset_loses_frames_in_flight_and_for_one_round_trip(void **state) 
 
 static void loss_doubling_corruption_and_delay_leave_marks(void **state) {
     struct seen plain, s;
-    run_under(NULL, &plain);
+    run_under(nullptr, &plain);
     uint64_t ok = d.ok;
     driver_free(&d);
     struct fault_spec f = {.kind = FAULT_LINK};
@@ -370,7 +370,7 @@ static void a_killed_node_is_down_and_comes_back_with_its_log(void **state) {
 static void a_kill_closes_connections_and_a_power_loss_is_silent_until_the_boot(void **state) {
     for (enum fault_kind kind = FAULT_KILL; kind <= FAULT_POWER; kind += FAULT_POWER - FAULT_KILL) {
         struct world_config c = driver_config(3);
-        struct seen s = {0};
+        struct seen s = {};
         struct error e;
         driver_init(&d, &c);
         struct world *w = d.world;
@@ -405,7 +405,7 @@ static void a_paused_node_does_nothing_and_then_everything(void **state) {
 static void a_slow_cluster_is_slow(void **state) {
     struct seen s;
     struct fault_spec f = {.kind = FAULT_SLOW, .nodes = 31, .slow_percent = 20};
-    run_under(NULL, &s);
+    run_under(nullptr, &s);
     uint64_t ok = d.ok;
     driver_free(&d);
     run_under(&f, &s);
@@ -415,7 +415,7 @@ static void a_slow_cluster_is_slow(void **state) {
 
 static void a_drifting_clock_makes_heartbeats_faster_or_slower(void **state) {
     struct seen plain, fast, slow;
-    run_under(NULL, &plain);
+    run_under(nullptr, &plain);
     driver_free(&d);
     struct fault_spec f = {.kind = FAULT_CLOCK, .nodes = 31, .clock = {.drift_ppm = 250000}};
     run_under(&f, &fast);
@@ -528,7 +528,7 @@ static uint64_t writes_dropped(void) {
 }
 
 static void a_power_loss_takes_unsynced_data_and_a_kill_does_not(void **state) {
-    uint64_t dropped[2] = {0};
+    uint64_t dropped[2] = {};
     for (uint64_t seed = first_seed(); seed < first_seed() + rounds(60); seed++) {
         for (int power = 0; power < 2; power++) {
             struct world_config c = driver_config(seed);
@@ -560,7 +560,7 @@ static void faults_that_make_no_sense_are_refused_with_a_reason(void **state) {
         {.kind = FAULT_LINK, .links = {[0] = 1u << 6}},
     };
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
-        struct error e = {0};
+        struct error e = {};
         assert_int_equal(d.world->ops->fault_begin(d.world, &bad[i], &e), 0);
         assert_true(strlen(e.text) > 5);
     }
@@ -569,7 +569,7 @@ static void faults_that_make_no_sense_are_refused_with_a_reason(void **state) {
 
 static void a_transfer_moves_the_leader(void **state) {
     struct seen s;
-    run_under(NULL, &s);
+    run_under(nullptr, &s);
     uint8_t leader = d.world->ops->leader(d.world), to = (uint8_t)((leader + 2) % 5);
     assert_true(d.world->ops->transfer(d.world, to));
     uint64_t now = d.world->ops->now_ns(d.world);
@@ -580,9 +580,9 @@ static void a_transfer_moves_the_leader(void **state) {
 }
 
 static void a_config_that_cannot_be_is_refused_with_a_reason(void **state) {
-    struct world_caller caller = {0};
+    struct world_caller caller = {};
     struct world_config c = driver_config(1);
-    struct error e = {0};
+    struct error e = {};
     c.target = "no-such-target";
     assert_null(sim_new(&c, caller, &e));
     assert_non_null(strstr(e.text, "no-such-target"));
@@ -629,8 +629,8 @@ static void a_session_that_is_given_twice_is_a_violation(void **state) {
     driver_init(&d, &c);
     assert_int_equal(driver_run(&d, 2, &settled), WORLD_TIME);
     struct sim *s = (struct sim *)d.world;
-    const char *invariant = NULL;
-    assert_null(oracle_violation(s->oracle, NULL));
+    const char *invariant = nullptr;
+    assert_null(oracle_violation(s->oracle, nullptr));
     assert_int_not_equal(s->clients[0].slot.client.session, 0);
     oracle_session(s->oracle, 1, s->clients[0].slot.client.session);
     assert_non_null(oracle_violation(s->oracle, &invariant));
@@ -667,5 +667,5 @@ int main(void) {
         cmocka_unit_test(an_impossible_operation_ends_once_and_not_within_submit),
         cmocka_unit_test(a_session_that_is_given_twice_is_a_violation),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

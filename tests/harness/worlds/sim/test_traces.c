@@ -30,7 +30,7 @@ static const char *const refused[] = {
     /* These need the operation `members` or `list`. */
     "hash-ring", "list-and-watch", "membership",
     /* These need real processes, whose traces depend on the build and its libraries. */
-    "races", "rolling-upgrade", NULL};
+    "races", "rolling-upgrade", nullptr};
 
 struct trace {
     char scenario[64], target[64];
@@ -45,17 +45,17 @@ static uint32_t traces_count;
 static const struct trace *first_of_scenario(const char *scenario) {
     for (uint32_t i = 0; i < traces_count; i++)
         if (!strcmp(traces[i].scenario, scenario)) return &traces[i];
-    return NULL;
+    return nullptr;
 }
 
 static const struct trace *first_of_protocol(const struct protocol *protocol) {
     for (uint32_t i = 0; i < traces_count; i++)
         if (traces[i].protocol == protocol) return &traces[i];
-    return NULL;
+    return nullptr;
 }
 
 static void read_row(const char *line) {
-    struct trace t = {0};
+    struct trace t = {};
     int used;
     assert_int_equal(sscanf(line, "%63s %63s%n", t.scenario, t.target, &used), 2);
     line += used;
@@ -107,7 +107,7 @@ static int load_traces(void **state) {
 
 static int simulate(struct runner *r, const char *scenario, struct run_options o, struct run_result *result,
                     struct error *e) {
-    char *name = NULL;
+    char *name = nullptr;
     if (script_find(scenario, &name, &o.scenario_text, e)) fail_msg("%s: %s", scenario, e->text);
     o.scenario_name = name;
     o.world = WORLD_SIM;
@@ -122,7 +122,7 @@ static int simulate(struct runner *r, const char *scenario, struct run_options o
 static uint64_t trace_hash(struct runner *r, const struct trace *t) {
     struct run_options o = {.target = target_of(t->target), .seed = t->seed, .time_ns = t->time_s * NS_PER_S};
     struct run_result result;
-    struct error e = {{0}};
+    struct error e = {};
     if (simulate(r, t->scenario, o, &result, &e)) fail_msg("%s on %s: %s", t->scenario, t->target, e.text);
     if (t->time_s && !result.faults) fail_msg("%s on %s ends before its first fault", t->scenario, t->target);
     uint64_t hash = result.trace_hash;
@@ -153,7 +153,7 @@ static void scenarios_without_a_row_are_refused(void **state) {
         for (size_t i = 0; protocol_at(i); i++) {
             struct run_options o = {.target = target_of(protocol_at(i)->name), .seed = 1};
             struct run_result result;
-            struct error e = {{0}};
+            struct error e = {};
             if (simulate(r, refused[k], o, &result, &e) != EXIT_USAGE)
                 fail_msg("%s is not refused on %s; add a row to tests/traces.txt", refused[k], o.target->spec);
         }
@@ -184,7 +184,7 @@ int main(void) {
         cmocka_unit_test(scenarios_without_a_row_are_refused),
         cmocka_unit_test(traces_are_as_they_were),
     };
-    int failed = cmocka_run_group_tests(tests, load_traces, NULL);
+    int failed = cmocka_run_group_tests(tests, load_traces, nullptr);
     free(traces);
     return failed;
 }

@@ -83,7 +83,7 @@ static int add_listed(struct search *s, const struct listed_test *test) {
     for (size_t i = 0; test->argv[i]; i++) string_append(words, sizeof words, "%s%s", i ? " " : "", test->argv[i]);
     return add_command(s, (struct test_command){.name = test->name ? test->name : words,
                                                 .argv = test->argv,
-                                                .directory = s->has_image ? NULL : beside_target_file(s, ""),
+                                                .directory = s->has_image ? nullptr : beside_target_file(s, ""),
                                                 .kind = test->kind,
                                                 .is_listed = true});
 }
@@ -106,11 +106,11 @@ static int add_file(struct search *s, const char *path, const char *template, mo
                       command_name(s->c, name), has_prefix ? "not executable" : "no known prefix");
     if (!has_prefix || !is_executable) return 0;
 
-    const char *argv[] = {path, NULL};
+    const char *argv[] = {path, nullptr};
     return add_command(s, (struct test_command){.name = name,
                                                 .template = template,
                                                 .argv = arena_copy(&tests_of(s->c)->memory, argv, sizeof argv),
-                                                .directory = s->nodes ? NULL : "/tmp",
+                                                .directory = s->nodes ? nullptr : "/tmp",
                                                 .kind = kind});
 }
 
@@ -146,7 +146,7 @@ static int order_by_name(const struct dirent **a, const struct dirent **b) {
 
 /* A link that leads to no folder counts as an executable file. */
 static int add_folder(struct search *s, const char *path, const char *template) {
-    struct dirent **entries = NULL;
+    struct dirent **entries = nullptr;
     int folder = open_folder(s, path), failed = 0;
     int count = folder < 0 ? -1 : scandirat(folder, ".", &entries, is_visible, order_by_name);
     if (count < 0)
@@ -178,7 +178,7 @@ static int add_declared_folder(struct search *s) {
     }
 
     size_t before = s->found;
-    if (add_folder(s, path, NULL)) return -1;
+    if (add_folder(s, path, nullptr)) return -1;
     if (s->found > before) return 0;
     return error_set(s->e,
                      "tests: %s has no test command, which is an executable file with a name such as "
@@ -190,7 +190,7 @@ static int add_standard_folder(struct search *s) {
     int folder = open_folder(s, STANDARD_FOLDER);
     if (folder < 0) return 0;
     close(folder);
-    if (add_folder(s, STANDARD_FOLDER, NULL)) return -1;
+    if (add_folder(s, STANDARD_FOLDER, nullptr)) return -1;
     tests_of(s->c)->expects_signal |= s->found > 0;
     return 0;
 }

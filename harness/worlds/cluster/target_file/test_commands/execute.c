@@ -22,7 +22,7 @@ uint32_t tests_running(const struct cluster *c, uint32_t kinds) {
 
 /* Returns the value of a variable in a list, which may be NULL, or else `otherwise`. */
 static const char *value_in(const char *const *env, const char *name_and_sign, const char *otherwise) {
-    const char *entry = env ? *environment_find(env, name_and_sign) : NULL;
+    const char *entry = env ? *environment_find(env, name_and_sign) : nullptr;
     return entry ? entry + strlen(name_and_sign) : otherwise;
 }
 
@@ -30,7 +30,7 @@ static const char *value_in(const char *const *env, const char *name_and_sign, c
 static const char *pytest_options(struct cluster *c, const struct test_slot *slot) {
     static const char name[] = "PYTEST_ADDOPTS=";
     uint8_t place = slot_of_pod(c->world.slots, slot->execution.node);
-    const struct host_container *container = place == NODE_NONE ? NULL : c->host->node[place].containers[0];
+    const struct host_container *container = place == NODE_NONE ? nullptr : c->host->node[place].containers[0];
     const char *given = container ? value_in(container->env, name, value_in(container->image_env, name, "")) : "";
     return tests_text(c, "%s--junitxml=$ANTITHESIS_OUTPUT_DIR/pytest.xml %s%s", name,
                       slot->command->directory ? "-o cache_dir=/tmp/.pytest_cache " : "",
@@ -50,10 +50,10 @@ static const char **make_environment(struct cluster *c, const struct test_slot *
                                tests_text(c, "ANTITHESIS_SDK_LOCAL_OUTPUT=%s/%s", folder, host_assertion_files[1]),
                                tests_text(c, "HARROW_NODES=%s", names),
                                "PYTHONUNBUFFERED=1",
-                               has_image ? NULL : "PYTHONDONTWRITEBYTECODE=1",
-                               NULL};
+                               has_image ? nullptr : "PYTHONDONTWRITEBYTECODE=1",
+                               nullptr};
     const char **first = environment_join(own, command->field->env);
-    const char **all = environment_join(first, (const char *const[]){pytest_options(c, slot), NULL});
+    const char **all = environment_join(first, (const char *const[]){pytest_options(c, slot), nullptr});
     free(first);
     return all;
 }
@@ -137,7 +137,7 @@ static void record_end(struct cluster *c, struct test_slot *slot, enum test_end 
     add_to_history(c, slot);
     if (c->host->ops->hash) c->host->ops->hash(c->host, hash_mix(x->end_ns, (uint64_t)end << 8 | x->status));
     count_result(c, slot->command, x);
-    slot->command = NULL;
+    slot->command = nullptr;
 }
 
 static bool runs_wholly(struct cluster *c, uint8_t node) {

@@ -66,5 +66,5 @@ void tests_finish_leftovers(struct cluster *c) {
     if (l->folders_count) folder_remove(parent_folder(c));
     free(l->folders);
     free(l->pipes);
-    *l = (struct test_leftovers){0};
+    *l = (struct test_leftovers){};
 }

@@ -24,7 +24,7 @@ struct output {
 };
 
 static struct output read_output(const char *path, size_t bytes_max) {
-    struct stat st = {0};
+    struct stat st = {};
     stat(path, &st);
     struct output out = {xmalloc(MIN((size_t)st.st_size, bytes_max) + 1)};
     out.size = read_log_tail(path, 0, out.text, MIN((size_t)st.st_size, bytes_max));
@@ -51,7 +51,7 @@ static void append_to_log(struct cluster *c, const struct test_slot *slot, const
     if (o.left_out_bytes) world_note(&c->world, is_full ? NOTE_TESTS_LOG_FULL : NOTE_TEST_OUTPUT_CUT);
 
     FILE *log =
-        c->config.output.folder ? fopen(tests_text(c, "%s/" TESTS_LOG_FILE, c->config.output.folder), "ae") : NULL;
+        c->config.output.folder ? fopen(tests_text(c, "%s/" TESTS_LOG_FILE, c->config.output.folder), "ae") : nullptr;
     if (log) {
         fprintf(log, "==> %s", slot->command->name);
         if (x->node != NODE_NONE) fprintf(log, " on %s", node_name(x->node).text);
@@ -103,7 +103,7 @@ static void read_report(struct reading *r, const char *path, const char *name) {
     map64_put(&r->files, hash_mix(st.st_dev, st.st_ino), &is_new);
     if (!is_new) return;
 
-    struct buffer xml = {0};
+    struct buffer xml = {};
     struct error e;
     if (file_read(path, REPORT_BYTES_MAX, &xml))
         give_up_on(r, name, strerror(errno));
@@ -121,9 +121,9 @@ static void read_reports(struct reading *r, int folder, const char *pattern) {
         return;
     }
 
-    glob_t found = {0};
+    glob_t found = {};
     char *whole = xformat("/proc/self/fd/%d/%s", folder, pattern);
-    glob(whole, 0, NULL, &found);
+    glob(whole, 0, nullptr, &found);
     for (size_t i = 0; i < found.gl_pathc; i++)
         read_report(r, found.gl_pathv[i], found.gl_pathv[i] + strlen(whole) - strlen(pattern));
     globfree(&found);
@@ -150,7 +150,7 @@ static void read_own_reports(struct reading *r, const char *pattern) {
 /* Returns the file in a word such as report.xml or --junitxml=report.xml, or NULL. */
 static const char *named_report(const char *word) {
     const char *value = strrchr(word, '=');
-    return has_extension(bytes_str(word), ".xml") ? (value ? value + 1 : word) : NULL;
+    return has_extension(bytes_str(word), ".xml") ? (value ? value + 1 : word) : nullptr;
 }
 
 static void read_all_reports(struct reading *r) {
@@ -196,7 +196,7 @@ static void add_whole_command(struct cluster *c, const struct test_slot *slot, s
 static void find_failures(struct cluster *c, const struct test_slot *slot, const char *output_path) {
     struct reading r = {c, slot};
     bool has_passed = test_passed(&slot->execution), was_killed = slot->execution.end != TEST_EXITED;
-    struct output o = has_passed ? (struct output){0} : read_output(output_path, TEST_OUTPUT_BYTES_MAX);
+    struct output o = has_passed ? (struct output){} : read_output(output_path, TEST_OUTPUT_BYTES_MAX);
     read_all_reports(&r);
     if (!has_passed) read_printed_failures(&r, &o);
 
@@ -225,7 +225,7 @@ static void find_failures(struct cluster *c, const struct test_slot *slot, const
  * tests have passed, because the name of a test that is always skipped may vary. */
 static void find_new_skip(struct cluster *c, struct test_slot *slot, const char *output_path) {
     struct test_command *command = slot->command;
-    struct skipped_tests found = {0};
+    struct skipped_tests found = {};
     struct reading r = {c, slot, .failed.skipped = &found};
     struct output o = read_output(output_path, TEST_OUTPUT_BYTES_MAX);
     make_plain(&o);

@@ -30,7 +30,7 @@ static uint64_t elapsed_ns(const struct cluster *c) {
 }
 
 static struct test_command *draw_command(struct test_commands *t, uint32_t kinds, struct prng *random) {
-    struct test_command *drawn = NULL;
+    struct test_command *drawn = nullptr;
     uint64_t count = 0;
     for (struct test_command *command = t->list; command < t->list + t->count; command++) {
         bool is_used_up = command->kind == TEST_SINGLETON && command->starts;
@@ -241,7 +241,7 @@ static int run_first_commands(struct cluster *c, struct error *e) {
     }
 
     events->failed_before = progress == TESTS_GAVE_UP;
-    const struct test_execution *last = events->count ? &events->list[events->count - 1] : NULL;
+    const struct test_execution *last = events->count ? &events->list[events->count - 1] : nullptr;
     if (!last || last->end != TEST_NOT_STARTED) return 0;
     return error_set(e, "tests: %s", history_text(c->world.caller.history, last->output));
 }
@@ -269,7 +269,7 @@ static bool runs_once_more(const struct cluster *c, const struct test_command *c
 static void plan_last_commands(struct cluster *c) {
     struct test_commands *t = tests_of(c);
     struct test_sequence *s = &t->sequence;
-    *s = (struct test_sequence){0};
+    *s = (struct test_sequence){};
     add_to_sequence(t, TEST_FINALLY);
     for (size_t i = 0; i < t->count; i++)
         if (t->list[i].was_killed && TEST_DRIVERS >> t->list[i].kind & 1) s->done = s->count;

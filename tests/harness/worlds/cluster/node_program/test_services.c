@@ -45,7 +45,7 @@ static json_int_t ask(const char *service, uint8_t node, json_t *request) {
 }
 
 static json_int_t ask_text(const char *service, const char *request) {
-    return ask(service, 0, json_loads(request, 0, NULL));
+    return ask(service, 0, json_loads(request, 0, nullptr));
 }
 
 static json_int_t get(const char *service, uint8_t node, int key) {
@@ -89,7 +89,7 @@ static void cas_creates_a_key_only_once_and_if_asked(void **state) {
     assert_int_equal(ask_text("lin-kv", create), DIFFERS);
     assert_int_equal(get("lin-kv", 1, 1), 9);
     for (uint8_t node = 0; node < 9; node++)
-        assert_int_equal(ask("seq-kv", node, json_loads(create, 0, NULL)), node ? DIFFERS : 0);
+        assert_int_equal(ask("seq-kv", node, json_loads(create, 0, nullptr)), node ? DIFFERS : 0);
 }
 
 static void unknown_requests_get_definite_errors(void **state) {
@@ -106,7 +106,7 @@ static void lin_tso_counts_for_all_nodes(void **state) {
 /* The states in the order of the changes are a witness: each node must be able to move only forward through them. */
 static void seq_kv_is_sequential_but_not_linearizable(void **state) {
     static int states[STEPS + 1][2] = {{NO_SUCH_KEY, NO_SUCH_KEY}};
-    size_t last = 0, place[3] = {0}, stale_reads = 0, stale_refusals = 0;
+    size_t last = 0, place[3] = {}, stale_reads = 0, stale_refusals = 0;
     struct prng prng;
     prng_seed(&prng, 1, 0);
     for (int step = 1; step <= STEPS; step++) {
@@ -169,7 +169,7 @@ static void lww_kv_converges_but_promises_nothing_before(void **state) {
 
 static uint64_t hash_of_answers(const char *service, uint64_t seed) {
     uint64_t hash = 0;
-    tear_down(NULL);
+    tear_down(nullptr);
     services = services_new(seed);
     for (int i = 1; i < 100; i++) {
         put(service, 0, 1, i);
@@ -201,5 +201,5 @@ int main(void) {
         TEST(lww_kv_converges_but_promises_nothing_before),
         TEST(the_seed_decides_the_answers),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -54,8 +54,8 @@ static void control_overtakes_bulk_data_which_stays_in_order(void **state) {
     int pair[2];
     make_pair(pair);
     struct link *a = link_new(pair[0], pair[0], -1), *b = link_new(pair[1], pair[1], -1);
-    for (uint8_t i = 0; i < CHUNKS; i++) link_send(a, LINK_BULK, i, NULL, bytes_of(chunk, sizeof chunk));
-    link_send(a, LINK_CONTROL, CONTROL, NULL, nothing);
+    for (uint8_t i = 0; i < CHUNKS; i++) link_send(a, LINK_BULK, i, nullptr, bytes_of(chunk, sizeof chunk));
+    link_send(a, LINK_CONTROL, CONTROL, nullptr, nothing);
     assert_false(link_has_room(a));
     for (int next = 0; next < CHUNKS;) {
         struct link_message m;
@@ -81,14 +81,14 @@ static void frames_for_a_slow_peer_are_dropped_and_counted(void **state) {
     while (link_send_frame(a, bytes_str("h"), bytes_of(chunk, sizeof chunk))) sent++;
     assert_int_equal(link_status(a).frames_sent, sent);
     assert_int_equal(link_status(a).frames_dropped, 1);
-    while (link_take_delay_ns(a) < 20 * NS_PER_MS) poll(NULL, 0, 5);
+    while (link_take_delay_ns(a) < 20 * NS_PER_MS) poll(nullptr, 0, 5);
 
     struct link *b = link_new(pair[1], pair[1], -1);
-    while (!link_status(a).round_trip_ns) poll(NULL, 0, 1);
+    while (!link_status(a).round_trip_ns) poll(nullptr, 0, 1);
     struct link_status s = link_status(a);
     assert_true((uint64_t)llabs(s.offset_ns) <= s.round_trip_ns); /* both have the same clock */
     struct link_message m;
-    link_send(a, LINK_BULK, 0, NULL, nothing); /* follows all frames */
+    link_send(a, LINK_BULK, 0, nullptr, nothing); /* follows all frames */
     assert_true(link_wait(b, &m, PATIENCE_NS));
     link_on_frame(b, count_frame, &arrived);
     assert_true(link_send_frame(a, bytes_str("h"), bytes_of(chunk, sizeof chunk)));
@@ -102,7 +102,7 @@ static void stray_text_ends_the_connection(void **state) {
     make_pair(pair);
     struct link *a = link_new(pair[0], pair[0], -1);
     dprintf(pair[1], "You have new mail.\n");
-    assert_false(link_wait(a, &(struct link_message){0}, PATIENCE_NS));
+    assert_false(link_wait(a, &(struct link_message){}, PATIENCE_NS));
     assert_non_null(strstr(link_lost(a), "another program wrote"));
     link_free(a);
     close(pair[1]);
@@ -114,7 +114,7 @@ static _Noreturn void be_stuck_agent(const char *home, int stream, int errors) {
     dup2(stream, STDIN_FILENO);
     dup2(stream, STDOUT_FILENO);
     dup2(errors, STDERR_FILENO);
-    if (chdir(home) || !agent_begin(&folder, NULL)) _exit(1);
+    if (chdir(home) || !agent_begin(&folder, nullptr)) _exit(1);
     if (syscall(SYS_clone, SIGCHLD, 0, 0, 0, 0) == 0 && setsid() > 0) dprintf(errors, "%s\n", folder);
     for (;;) pause();
 }
@@ -142,7 +142,7 @@ static void agent_ends_its_nodes_and_removes_its_folder(void **state) {
         await_input(errors[0]);
         assert_int_equal(read(errors[0], why, sizeof why), 0); /* all its processes held this pipe */
         assert_int_equal(access(text, F_OK), -1);
-        waitpid(agent, NULL, 0);
+        waitpid(agent, nullptr, 0);
         close(pair[0]);
         close(errors[0]);
     }
@@ -157,5 +157,5 @@ int main(void) {
         cmocka_unit_test(stray_text_ends_the_connection),
         cmocka_unit_test(agent_ends_its_nodes_and_removes_its_folder),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -12,7 +12,7 @@
 /* Compares with the error, or with "NAME|FOLDER|WORD|WORD...;" for each host. */
 static void expect_hosts(const char *hosts, const char *connect, const char *expected) {
     struct error e;
-    struct buffer got = {0};
+    struct buffer got = {};
     struct host_list *list = host_list_parse(hosts, connect, &e);
     if (!list) buffer_printf(&got, "%s", strstr(e.text, ": ") + 2);
     for (uint32_t i = 0; list && i < list->count; i++) {
@@ -36,7 +36,7 @@ static void expect_file(struct bytes text, const char *expected) {
 }
 
 static void names_stay_text(void **state) {
-    expect_hosts("-oX=$(y) 'z", NULL, "-oX=$(y) 'z||ssh|-T|-o|BatchMode=yes|--|-oX=$(y) 'z|sh;");
+    expect_hosts("-oX=$(y) 'z", nullptr, "-oX=$(y) 'z||ssh|-T|-o|BatchMode=yes|--|-oX=$(y) 'z|sh;");
     expect_hosts("a, b {} ", "k 'x y' n={} --", "a||k|x y|n=a|--|sh;b {}||k|x y|n=b {}|--|sh;");
     expect_hosts("pod/a", "k", "pod/a||k|pod/a|sh;");
     expect_hosts("-a", "ssh -F c", "ssh would take the name '-a' for an option; put -- before {}");
@@ -50,9 +50,9 @@ static void files_of_all_editors_give_the_same_hosts(void **state) {
 }
 
 static void mistakes_are_named(void **state) {
-    expect_hosts("a,,b", NULL, "a host has no name");
-    expect_hosts("a,a", NULL, "'a' is listed twice; list it once, since nodes can share a host");
-    expect_hosts("./no/hosts", NULL, "No such file or directory");
+    expect_hosts("a,,b", nullptr, "a host has no name");
+    expect_hosts("a,a", nullptr, "'a' is listed twice; list it once, since nodes can share a host");
+    expect_hosts("./no/hosts", nullptr, "No such file or directory");
     expect_hosts("a", " ", "expected a command, such as 'kubectl exec -i {} --'");
     expect_file(bytes_str("a\r\n\r\nb 'c\r\n"), "line 3: the quote ' is not closed");
     expect_file(bytes_str("a,b\n"), "line 1: the name has a comma; write one host on each line");
@@ -69,5 +69,5 @@ int main(void) {
         cmocka_unit_test(files_of_all_editors_give_the_same_hosts),
         cmocka_unit_test(mistakes_are_named),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

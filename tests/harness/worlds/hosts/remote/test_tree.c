@@ -36,13 +36,13 @@ static void put(const char *path, const char *text, off_t offset) {
 
 static uint64_t checksum_of(const char *folder) {
     uint64_t checksum;
-    assert_int_equal(folder_copy(folder, NULL, &checksum), 0);
+    assert_int_equal(folder_copy(folder, nullptr, &checksum), 0);
     return checksum;
 }
 
 static void pass_on(void *writer, struct bytes piece) {
     sent_bytes += piece.size;
-    assert_int_equal(tree_write(writer, piece, NULL), 0);
+    assert_int_equal(tree_write(writer, piece, nullptr), 0);
 }
 
 static void a_folder_arrives_whole_and_zeros_are_not_sent(void **state) {
@@ -51,10 +51,10 @@ static void a_folder_arrives_whole_and_zeros_are_not_sent(void **state) {
     put("from/empty", "", 0);
     put("from/zeros", "start", 0);
     assert_int_equal(truncate("from/zeros", 100000), 0);
-    assert_int_equal(tree_read("from", "*", pass_on, &(struct tree_writer){"to", "*", .links = true}, NULL), 0);
+    assert_int_equal(tree_read("from", "*", pass_on, &(struct tree_writer){"to", "*", .links = true}, nullptr), 0);
     assert_int_equal(checksum_of("to"), checksum_of("from"));
     assert_in_range(sent_bytes, 1, 100000);
-    assert_int_equal(tree_read("absent", "*", pass_on, NULL, NULL), -1);
+    assert_int_equal(tree_read("absent", "*", pass_on, nullptr, nullptr), -1);
 }
 
 static void a_file_that_exists_is_replaced_only_on_request(void **state) {
@@ -62,9 +62,9 @@ static void a_file_that_exists_is_replaced_only_on_request(void **state) {
     put("from/other", "other", 0);
     put("to/config", "the old one", 0);
     uint64_t before = checksum_of("to");
-    assert_int_equal(tree_read("from", "c*", pass_on, &(struct tree_writer){"to", "*"}, NULL), 0);
+    assert_int_equal(tree_read("from", "c*", pass_on, &(struct tree_writer){"to", "*"}, nullptr), 0);
     assert_int_equal(checksum_of("to"), before);
-    assert_int_equal(tree_read("from", "*", pass_on, &(struct tree_writer){"to", "*", .replace = true}, NULL), 0);
+    assert_int_equal(tree_read("from", "*", pass_on, &(struct tree_writer){"to", "*", .replace = true}, nullptr), 0);
     assert_int_equal(checksum_of("to"), checksum_of("from"));
 }
 
@@ -76,7 +76,7 @@ static int write_piece(struct tree_writer *to, uint8_t kind, const char *path, c
     write_u64(&w, 0);
     write_bytes(&w, bytes_str(path));
     write_bytes(&w, bytes_str(data));
-    return tree_write(to, bytes_of(bytes, w.size), NULL);
+    return tree_write(to, bytes_of(bytes, w.size), nullptr);
 }
 
 static void no_piece_reaches_outside_the_folder(void **state) {
@@ -104,7 +104,7 @@ static void only_what_was_asked_for_is_accepted(void **state) {
     struct tree_writer w = {"to", "n1.pcap"};
     assert_int_equal(write_piece(&w, FILE_BEGINS, "result.json", ""), -1);
     assert_int_equal(write_piece(&w, LINK, "n1.pcap", "../outside"), -1);
-    assert_int_equal(tree_write(&w, bytes_str("cut"), NULL), -1);
+    assert_int_equal(tree_write(&w, bytes_str("cut"), nullptr), -1);
     assert_int_equal(write_piece(&w, FILE_BEGINS, "n1.pcap", ""), 0);
 }
 
@@ -115,5 +115,5 @@ int main(void) {
         cmocka_unit_test_setup_teardown(no_piece_reaches_outside_the_folder, set_up, tear_down),
         cmocka_unit_test_setup_teardown(only_what_was_asked_for_is_accepted, set_up, tear_down),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -70,7 +70,7 @@ static void make_hosts(void) {
                                              .hosts = HOSTS,
                                              .socket = outer_socket(i),
                                              .host_of = {0, 1, 2},
-                                             .name = {NULL, "one", "two"}};
+                                             .name = {nullptr, "one", "two"}};
         if (i == 0) continue;
         int pair[2];
         assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair), 0);
@@ -152,7 +152,7 @@ static struct link_counters counters(struct net_switch *s, uint8_t from, uint8_t
 
 /* Returns the greatest lateness and the sum of the drops in a host's late windows. */
 static struct late_window lateness(uint32_t at) {
-    struct late_window all = {0}, w;
+    struct late_window all = {}, w;
     while (switch_late(host[at].s, &w, 1)) {
         if (w.latest_ns > all.latest_ns) all.latest_ns = w.latest_ns;
         all.kernel_dropped += w.kernel_dropped;
@@ -203,7 +203,7 @@ static void a_link_that_breaks_is_late_and_falls_back_to_the_controller(void **s
     make_hosts();
     connect_hosts(LINKS_DIRECT);
     pass(1, 2, 1, 100);
-    rule(outer_switch, (struct link_condition){.cut = true}, NULL);
+    rule(outer_switch, (struct link_condition){.cut = true}, nullptr);
     send_payload(1, 2, 2, 100);
     AWAIT(counters(host[1].s, 1, 2).delivered == 2);
     AWAIT(report_has("\"broken_links\":[[\"one\",\"two\"]]"));
@@ -249,18 +249,18 @@ static void send_sealed(int fd, struct sockaddr_in a, const uint8_t *secret, uin
     enum { TAG = 12, KIND = 28, WHOLE = 2 };
     uint8_t g[256] = {from, 0, to, 0, number, [KIND] = WHOLE};
     memcpy(g + KIND + 1, packet->data, packet->size);
-    crypto_aead_chacha20poly1305_ietf_encrypt_detached(g + KIND, g + TAG, NULL, g + KIND, packet->size + 1, NULL, 0,
-                                                       NULL, g, secret);
+    crypto_aead_chacha20poly1305_ietf_encrypt_detached(g + KIND, g + TAG, nullptr, g + KIND, packet->size + 1, nullptr,
+                                                       0, nullptr, g, secret);
     assert_true(sendto(fd, g, KIND + 1 + packet->size, 0, (struct sockaddr *)&a, sizeof a) > 0);
 }
 
 static void frames_from_a_namespace_without_the_secret_reach_no_node(void **state) {
     make_hosts();
-    struct buffer packet = {0}; /* from 1 to 2 */
+    struct buffer packet = {}; /* from 1 to 2 */
     switch_tunnel(host[1].s, keep_packet, &packet);
     send_payload(1, 2, 1, 100);
     AWAIT(counters(host[1].s, 1, 2).delivered == 1);
-    uint8_t secret[DIRECT_SECRET_BYTES], other[DIRECT_SECRET_BYTES], zeros[2000] = {0};
+    uint8_t secret[DIRECT_SECRET_BYTES], other[DIRECT_SECRET_BYTES], zeros[2000] = {};
     direct_make_secret(secret);
     direct_make_secret(other);
     struct direct *d = direct_new(2, outer_socket(2), host[2].s);
@@ -292,7 +292,7 @@ static void join(int listener, int ends[2]) {
     struct sockaddr_in a = network_address(&host[2].network, 2, PORT);
     ends[0] = network_socket(&host[1].network, 1, SOCK_STREAM, 0, &e);
     assert_int_equal(connect(ends[0], (struct sockaddr *)&a, sizeof a), 0);
-    assert_true((ends[1] = accept(listener, NULL, NULL)) >= 0);
+    assert_true((ends[1] = accept(listener, nullptr, nullptr)) >= 0);
 }
 
 static void a_reset_across_hosts_spares_new_connections(void **state) {
@@ -302,7 +302,7 @@ static void a_reset_across_hosts_spares_new_connections(void **state) {
     char byte;
     assert_int_equal(listen(listener, 2), 0);
     join(listener, old);
-    for (int i = 0; i < HOSTS; i++) rule(host[i].s, (struct link_condition){.reset_ns = 1}, NULL);
+    for (int i = 0; i < HOSTS; i++) rule(host[i].s, (struct link_condition){.reset_ns = 1}, nullptr);
     join(listener, fresh);
     assert_int_equal(send(old[0], "x", 1, 0), 1);
     for (int end = 0; end < 2; end++) {
@@ -349,5 +349,5 @@ int main(void) {
         cmocka_unit_test_teardown(a_reset_across_hosts_spares_new_connections, free_hosts),
         cmocka_unit_test_teardown(each_host_captures_its_endpoint_with_the_offset_of_its_clock, free_hosts),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

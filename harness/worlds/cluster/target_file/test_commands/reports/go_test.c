@@ -40,10 +40,10 @@ struct go_package {
 /* Returns what follows the place in a line such as "pay_test.go:15: refused", or NULL. */
 static const char *after_place(struct line l) {
     const char *at = line_find(l, ".go:");
-    if (!at || at > l.text + strcspn(l.text, " \t")) return NULL;
+    if (!at || at > l.text + strcspn(l.text, " \t")) return nullptr;
     at += strlen(".go:");
     at += strspn(at, "0123456789:");
-    return at[-1] == ':' ? at : NULL;
+    return at[-1] == ':' ? at : nullptr;
 }
 
 static bool is_crash(struct line l) {
@@ -71,7 +71,7 @@ static void add_entries(struct failed_tests *all, const char *test, char *entrie
 }
 
 void go_read_log(struct failed_tests *all, const char *test, const char *log, bool has_result) {
-    struct buffer entries = {0};
+    struct buffer entries = {};
     struct line printed = line_from(""), l = line_from(log);
     size_t count = 0;
     for (bool is_in_place = false; *l.text && !is_crash(l); l = line_from(l.next)) {
@@ -230,11 +230,11 @@ static void append_event(struct go_stream *s, const json_t *event) {
 
 /* With -json, the events of several packages may be mixed. Errors of the compiler may come between them as text. */
 void go_read_output(struct failed_tests *all, const char *output) {
-    struct go_stream *streams = NULL;
+    struct go_stream *streams = nullptr;
     size_t count = 0, capacity = 0;
     EACH_LINE(l, output) {
         bool is_event = line_begins(l, "{\"") && line_find(l, "\"Action\":");
-        json_t *event = is_event ? json_loadb(l.text, (size_t)l.size, 0, NULL) : NULL;
+        json_t *event = is_event ? json_loadb(l.text, (size_t)l.size, 0, nullptr) : nullptr;
         const char *package = json_text_at(event, "Package");
         size_t i = 0;
         while (i < count && strcmp(streams[i].package, package) != 0) i++;

@@ -51,7 +51,7 @@ static bool is_go_log(const char *content) {
 static void read_failure(struct failed_tests *all, const char *test, xmlNode *failure) {
     char *message = attribute(failure, "message"), *type = attribute(failure, "type");
     char *content = take_text(xmlNodeGetContent(failure));
-    struct buffer text = {0};
+    struct buffer text = {};
     if (strcmp(message, "Failed") == 0 && is_go_log(content)) {
         go_read_log(all, test, content, strstr(content, "--- FAIL: "));
     } else if (strcmp(message, "test failed") == 0) { /* all that Node.js says of a file that has crashed */
@@ -92,7 +92,7 @@ static void read_case(struct failed_tests *all, xmlNode *test_case) {
     char *test = xformat("%s%s%s", adds_class ? class : "", adds_class ? "." : "", name);
     for (xmlNode *child = test_case->children; child; child = child->next)
         if (is_failure(child)) read_failure(all, test, child);
-    if (all->skipped && is_skipped(test_case, NULL) && !is_skipped(test_case, "pytest.xfail"))
+    if (all->skipped && is_skipped(test_case, nullptr) && !is_skipped(test_case, "pytest.xfail"))
         skipped_tests_add(all->skipped, test, strlen(test));
     else if (all->skipped)
         all->skipped->passed++;
@@ -133,7 +133,7 @@ int failed_tests_read_junit(struct failed_tests *all, struct bytes xml, struct e
     *e->text = 0;
     parser->_private = e;
     parser->sax->serror = (xmlStructuredErrorFunc)keep_first_error; /* its error is const only in newer versions */
-    xmlDoc *document = xmlCtxtReadMemory(parser, text, (int)strlen(text), NULL, NULL, options);
+    xmlDoc *document = xmlCtxtReadMemory(parser, text, (int)strlen(text), nullptr, nullptr, options);
     xmlFreeParserCtxt(parser);
     free(text);
     if (!document) return *e->text ? -1 : error_set(e, "it is not XML");

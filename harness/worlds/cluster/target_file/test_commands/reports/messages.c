@@ -58,7 +58,7 @@ static size_t colour_size(const char *text) {
 }
 
 char *report_text(struct bytes raw) {
-    struct buffer all = {0};
+    struct buffer all = {};
     size_t mark = raw.size >= 3 && memcmp(raw.data, "\uFEFF", 3) == 0 ? 3 : 0;
     bool is_decoded = has_utf_16_mark(raw) && decode_utf_16(raw, &all);
     if (!is_decoded && raw.size) buffer_append(&all, raw.data + mark, raw.size - mark);
@@ -77,7 +77,7 @@ char *report_text(struct bytes raw) {
 }
 
 char *as_one_line(char *text, size_t bytes_max) {
-    struct buffer line = {0};
+    struct buffer line = {};
     char *rest = text;
     secrets_hide(text, strlen(text)); /* it may come from a report, which is in no log */
     for (const char *word; line.size < bytes_max && (word = strsep(&rest, " \t\r\n"));)
@@ -116,7 +116,7 @@ static const char *after_bats_code(const char *text) {
 }
 
 static char *reason_in(const char *text) {
-    struct buffer reason = {0};
+    struct buffer reason = {};
     bool follows_name = false;
     EACH_LINE(l, after_bats_code(text)) {
         /* Node.js goes on with the code of an assertion that has no message. */
@@ -158,5 +158,5 @@ void failed_tests_remove(struct failed_tests *all, size_t at) {
 void failed_tests_free(struct failed_tests *all) {
     while (all->count) failed_tests_remove(all, all->count - 1);
     free(all->list);
-    *all = (struct failed_tests){0};
+    *all = (struct failed_tests){};
 }

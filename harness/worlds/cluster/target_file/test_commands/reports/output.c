@@ -68,7 +68,7 @@ static struct line read_failure(struct tap *t, struct line l) {
     name += strspn(name, "- ");
     for (char *escape; (escape = strstr(name, "\\#"));) memmove(escape, escape + 1, strlen(escape));
 
-    struct buffer text = {0};
+    struct buffer text = {};
     struct line last = append_diagnosis(t, l, &text);
     const char *message = failed_tests_add(t->all, name, buffer_text(&text))->message;
     if (l.indent < t->failed_indent && only_counts_subtests(message)) failed_tests_remove(t->all, t->all->count - 1);
@@ -90,7 +90,7 @@ static struct line read_test(struct tap *t, struct line l) {
     bool is_ok = *l.text == 'o';
     if (!l.indent) {
         struct line rest = line_from(l.text + strlen(is_ok ? "ok" : "not ok"));
-        t->number = isdigit((uint8_t)*rest.text) ? strtol(rest.text, NULL, 10) : t->number + 1;
+        t->number = isdigit((uint8_t)*rest.text) ? strtol(rest.text, nullptr, 10) : t->number + 1;
         if (t->number == t->planned) t->number = t->planned = 0;
     }
 
@@ -166,7 +166,7 @@ void read_early_ends(struct failed_tests *all, const char *output) {
     };
     for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
         EACH_LINE(l, output) {
-            const char *found = line_begins(l, ends[i].start) ? line_find(l, ends[i].before_reason) : NULL;
+            const char *found = line_begins(l, ends[i].start) ? line_find(l, ends[i].before_reason) : nullptr;
             if (!found) continue;
             struct line reason = line_from(found + strlen(ends[i].before_reason));
             const char *end = line_find(reason, ends[i].after_reason);

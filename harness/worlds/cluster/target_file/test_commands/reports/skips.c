@@ -26,12 +26,12 @@ static void read_tap_line(struct skipped_tests *all, struct line l) {
 /* With -json, the lines of Go are inside strings. */
 void skipped_tests_read_output(struct skipped_tests *all, const char *output) {
     EACH_LINE(l, output) {
-        const char *go_skip = line_find(l, "--- SKIP: "), *name = go_skip ? go_skip + strlen("--- SKIP: ") : NULL;
+        const char *go_skip = line_find(l, "--- SKIP: "), *name = go_skip ? go_skip + strlen("--- SKIP: ") : nullptr;
         if (line_begins(l, "ok ") || line_begins(l, "1..0 "))
             read_tap_line(all, l);
         else if (name)
             skipped_tests_add(all, name, strcspn(name, " \n"));
         else
-            all->passed += line_find(l, "--- PASS: ") != NULL;
+            all->passed += line_find(l, "--- PASS: ") != nullptr;
     }
 }
