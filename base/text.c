@@ -26,8 +26,8 @@ void string_append(char *text, size_t size, const char *format, ...) {
 }
 
 struct error message_text(struct bytes text) {
-    struct error out = {{0}};
-    struct buffer copy = {0};
+    struct error out = {};
+    struct buffer copy = {};
     text = secrets_hidden(text, &copy);
     char *to = out.text, *end = out.text + sizeof out.text - sizeof ESCAPED_NUL;
     for (size_t i = 0; i < text.size && to <= end; i++) {

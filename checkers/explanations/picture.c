@@ -80,7 +80,7 @@ static uint32_t awaited(const struct orders *s, uint32_t placed, uint32_t i) {
 }
 
 static enum step_answer try_step(struct orders *s, uint32_t state, uint32_t i, uint32_t *next) {
-    struct error e = {{0}};
+    struct error e = {};
     enum step_answer answer = s->m->step(s->m->context, state, s->h, s->ops[i], next, &e);
     s->failed |= answer == STEP_FAILED;
     return answer;
@@ -128,13 +128,13 @@ static void explore(struct orders *s) {
 }
 
 static char *state_text(const struct orders *s, uint32_t state) {
-    struct buffer text = {0};
+    struct buffer text = {};
     s->m->print_state(s->m->context, state, &text);
     return buffer_text(&text);
 }
 
 struct phrase show_step(const struct step_model *m, const struct history *h, uint32_t op) {
-    struct buffer text = {0};
+    struct buffer text = {};
     if (m && m->describe)
         m->describe(m->context, h, op, &text);
     else
@@ -147,7 +147,7 @@ struct phrase show_op_of(const struct step_model *m, const struct history *h, ui
 }
 
 static char *why_left(struct orders *s, const struct path *p, uint32_t i) {
-    struct buffer text = {0};
+    struct buffer text = {};
     uint32_t state = p->state[p->count], next = state, before = awaited(s, p->placed, i);
     enum step_answer answer;
     if (before != NONE) {

@@ -23,8 +23,8 @@
 /* Applies --map, then --rename and --ignore. Adds a caveat if `file` is a doubtful choice from a folder. */
 static int apply_renamings(const struct cli *c, const char *file, struct history *h, struct error *e) {
     const char *map = c->given[OPTION_MAP];
-    char *name = NULL;
-    struct bytes text = {0};
+    char *name = nullptr;
+    struct bytes text = {};
     if (is_folder(c->arguments[0])) note_choice_of_file(c->arguments[0], file, h);
     if (map && access(map, F_OK)) return error_set(e, "--map: the file %s does not exist", map);
     bool failed = map && (script_find(map, &name, &text, e) || script_map_history(name, text, h, e));
@@ -61,7 +61,7 @@ static void check_state_free(struct check_state *k) {
 }
 
 static int load_stored_run(struct cli *c, struct check_state *k, struct error *e) {
-    struct error inner = {{0}};
+    struct error inner = {};
     struct rundb *s = k->rundb = cli_open_rundb(c, true, &inner);
     if (!s) return error_set(e, "%s is neither a file nor a stored run (%.400s)", c->arguments[0], inner.text);
     int failed =
@@ -129,7 +129,7 @@ static int load_input(struct cli *c, struct check_state *k, enum import_purpose 
 /* The user's own model or check gets the names and values of the file. */
 static int adapt_history(const struct cli *c, struct check_state *k, struct error *e) {
     const char *model = c->given[OPTION_MODEL];
-    const struct checker *named = model && !is_lua_file(model) ? checker_find(model) : NULL;
+    const struct checker *named = model && !is_lua_file(model) ? checker_find(model) : nullptr;
     if (apply_renamings(c, k->name, library_history(k->history), e)) return -1;
     if ((model && !named) || c->given[OPTION_PROGRAM]) return 0;
     if (adopt_synonyms(library_history(k->history), named, e)) return -1;
@@ -153,7 +153,7 @@ static harrow_result *finish_own_result(const struct check_state *k, struct chec
 }
 
 static harrow_result *check_with_program(const struct cli *c, struct check_state *k) {
-    const char *const argv[] = {"/bin/sh", "-c", c->given[OPTION_PROGRAM], NULL};
+    const char *const argv[] = {"/bin/sh", "-c", c->given[OPTION_PROGRAM], nullptr};
     const struct check_program p = {argv, ".", k->deadline_ms ? k->deadline_ms * NS_PER_MS : CHECK_PROGRAM_TIMEOUT_NS};
     struct check_result r;
     k->model = c->given[OPTION_PROGRAM];
@@ -167,20 +167,20 @@ static harrow_result *check_with_lua_model(struct cli *c, struct check_state *k,
     const struct check_options o = {.deadline_ms = k->deadline_ms,
                                     .memory_bytes_max = c->number[OPTION_MEMORY],
                                     .verdict_only = c->given[OPTION_NO_EXPLAIN] || k->is_other_reading,
-                                    .order = c->given[OPTION_ORDER] ? &k->order : NULL};
+                                    .order = c->given[OPTION_ORDER] ? &k->order : nullptr};
     const char *path = k->model = c->given[OPTION_MODEL];
     struct check_result r;
-    char *name = NULL;
-    struct bytes text = {0};
+    char *name = nullptr;
+    struct bytes text = {};
     if (access(path, F_OK)) {
         error_set(e, "the file %s does not exist; --model takes a name that `harrow models` lists, or a Lua file",
                   path);
-        return NULL;
+        return nullptr;
     }
-    if (script_find(path, &name, &text, e)) return NULL;
+    if (script_find(path, &name, &text, e)) return nullptr;
     struct script *s = script_load_model(name, text, e);
     bool is_function = s && script_scenario(s)->checks_count;
-    harrow_result *result = NULL;
+    harrow_result *result = nullptr;
     if (is_function && c->given[OPTION_ORDER]) {
         error_set(e, "--order needs a model, but %s returns a check function", path);
     } else if (is_function) {
@@ -215,7 +215,7 @@ static harrow_result *check_with_builtin_model(struct cli *c, struct check_state
     bool choose = !c->given[OPTION_MODEL] && !c->given[OPTION_INITIAL] &&
                   !k->info.run; /* harrow's own histories are not ambiguous */
     k->model = c->given[OPTION_MODEL] ? c->given[OPTION_MODEL] : harrow_check_guess(k->history, &o);
-    harrow_result *r = library_check(k->history, choose ? NULL : k->model, choose, &o);
+    harrow_result *r = library_check(k->history, choose ? nullptr : k->model, choose, &o);
     k->needs_form = !k->model && ignores_fields(k);
     if (!r) error_set(e, "%s", harrow_history_error(k->history));
     if (!r || !c->given[OPTION_ORDER] || k->is_other_reading || harrow_result_verdict(r) != HARROW_VALID) return r;
@@ -230,9 +230,9 @@ static harrow_result *retry_with_history_txt(struct cli *c, struct check_state *
     struct check_state text = {.history = harrow_history_new(),
                                .deadline_ms = k->deadline_ms,
                                .name = xformat("%s/history.txt", dirname(strdupa(k->name)))};
-    struct error ignored = {{0}};
-    harrow_result *other = NULL;
-    if (!harrow_history_import_file(text.history, text.name, NULL) && !adapt_history(c, &text, &ignored)) {
+    struct error ignored = {};
+    harrow_result *other = nullptr;
+    if (!harrow_history_import_file(text.history, text.name, nullptr) && !adapt_history(c, &text, &ignored)) {
         history_caveat(library_history(text.history), "this is the verdict on history.txt, because %s gave none",
                        basename(strdupa(k->name)));
         other = check_with_builtin_model(c, &text, &ignored);
@@ -268,18 +268,19 @@ static void find_run_models(const struct cli *c, struct check_state *k) {
 /* Returns the first of the worst results. harrow wrote the file, so its names and values need no interpretation. */
 static harrow_result *check_with_run_models(const struct cli *c, struct check_state *k, struct error *e) {
     const struct history *h = library_history(k->history);
-    harrow_result *worst = NULL;
+    harrow_result *worst = nullptr;
     for (const struct run_model *m = k->models.all; m < k->models.all + k->models.count; m++) {
         const harrow_options o = {.size = sizeof o,
                                   .deadline_ms = k->deadline_ms,
                                   .memory_bytes_max = c->number[OPTION_MEMORY],
-                                  .consistency = m->consistency == NO_STRING ? NULL : history_text(h, m->consistency),
-                                  .verdict_only = c->given[OPTION_NO_EXPLAIN] != NULL};
+                                  .consistency =
+                                      m->consistency == NO_STRING ? nullptr : history_text(h, m->consistency),
+                                  .verdict_only = c->given[OPTION_NO_EXPLAIN] != nullptr};
         harrow_result *r = library_check(k->history, history_text(h, m->name), false, &o);
         if (!r) {
             error_set(e, "%s names a model, but %s", k->name, harrow_history_error(k->history));
             harrow_result_free(worst);
-            return NULL;
+            return nullptr;
         }
         bool is_worse = !worst || harrow_result_verdict(r) > harrow_result_verdict(worst);
         harrow_result_free(is_worse ? worst : r);
@@ -294,11 +295,11 @@ static harrow_result *repeat_own_checks(const struct cli *c, struct check_state 
                                          .memory_bytes_max = c->number[OPTION_MEMORY],
                                          .verdict_only = c->given[OPTION_NO_EXPLAIN]};
     k->own = run_recheck(k->rundb, &k->info, library_history(k->history), limits);
-    if (k->own.checks_count == 0) return NULL;
+    if (k->own.checks_count == 0) return nullptr;
     k->model = k->own.model;
     k->own_json = run_checks_json(k->own.checks, k->own.checks_count);
     harrow_result *r = library_result(&k->own.checks[k->own.deciding]);
-    k->own.checks[k->own.deciding] = (struct check_result){0};
+    k->own.checks[k->own.deciding] = (struct check_result){};
     return r;
 }
 
@@ -327,14 +328,14 @@ static harrow_result *check_other_reading(void *context, harrow_history *h, uint
 
 static harrow_result *check_history(struct cli *c, struct check_state *k, struct error *e) {
     progress_show("checking %u operations", harrow_history_count(k->history));
-    harrow_result *own = k->info.run && k->wants_own_checks ? repeat_own_checks(c, k) : NULL;
+    harrow_result *own = k->info.run && k->wants_own_checks ? repeat_own_checks(c, k) : nullptr;
     if (own) return own;
     if (!k->info.run) find_run_models(c, k);
     if (k->models.count) return check_with_run_models(c, k, e);
-    if (adapt_history(c, k, e)) return NULL;
+    if (adapt_history(c, k, e)) return nullptr;
     uint64_t start_ns = library_now_ns();
     harrow_result *r = check_with_model(c, k, e);
-    if (!r) return NULL;
+    if (!r) return nullptr;
     bool undecided_log = harrow_result_verdict(r) == HARROW_UNKNOWN && strcmp(harrow_result_check(r), "log") == 0;
     if (undecided_log && is_folder(c->arguments[0])) r = retry_with_history_txt(c, k, r);
 
@@ -348,7 +349,7 @@ static harrow_result *apply_stored_doubt(struct check_state *k, harrow_result *r
     if (!k->own.doubt.name || harrow_result_verdict(r) == HARROW_INVALID) return r;
     harrow_result_free(r);
     r = library_result(&k->own.doubt);
-    k->own.doubt = (struct check_result){0};
+    k->own.doubt = (struct check_result){};
     return r;
 }
 
@@ -419,7 +420,7 @@ static char *label_of(const json_t *checks, size_t index) {
 static void print_own_checks(const struct check_state *k, bool with_reasons, FILE *out) {
     const json_t *checks = k->own_json;
     for (enum verdict v = VERDICT_VALID; v <= VERDICT_INVALID; v++) {
-        struct buffer names = {0}, reasons = {0};
+        struct buffer names = {}, reasons = {};
         for (size_t i = 0; i < json_array_size(checks); i++) {
             const json_t *check = json_array_get(checks, i);
             if (cli_parse_verdict(json_text_at(check, "verdict")) != v) continue;
@@ -437,7 +438,7 @@ static void print_own_checks(const struct check_state *k, bool with_reasons, FIL
 }
 
 static void print_order(const struct check_state *k, FILE *out) {
-    struct buffer text = {0};
+    struct buffer text = {};
     buffer_printf(&text, "A valid order of the operations (model %s):\n", k->model);
     check_print_ops(library_history(k->history), k->order.ops, k->order.count, &text);
     fprintf(out, "%.*s\n", (int)text.size, (const char *)text.data);
@@ -479,16 +480,16 @@ static void print_check_text(struct cli *c, const struct check_state *k, const h
     const struct check_result *inside = library_result_inside(r);
     char *why = xformat("%s%s: %s", location_prefix(inside).text, harrow_result_check(r), harrow_result_detail(r));
     fprintf(out, "verdict  %s\n", cli_verdict_text((enum verdict)harrow_result_verdict(r), out));
-    print_why(c, "why      ", inside, why, &(struct failure_story){0});
+    print_why(c, "why      ", inside, why, &(struct failure_story){});
     free(why);
     print_remedies(c, r);
     if (!c->quiet && library_remedies(r)->has_open_question && ignores_fields(k)) print_field_form(c, k->history, out);
 }
 
 int command_check(struct cli *c) {
-    struct error e = {{0}};
+    struct error e = {};
     struct check_state k = {.wants_own_checks = !asks_for_model(c), .deadline_ms = deadline_ms(c)};
-    harrow_result *r = NULL;
+    harrow_result *r = nullptr;
     const char *html = c->given[OPTION_HTML];
     int status = EXIT_USAGE;
     if (c->given[OPTION_PROGRAM] && (c->given[OPTION_MODEL] || c->given[OPTION_CONSISTENCY] ||
@@ -530,8 +531,8 @@ static int export_to_file(const struct history *h, const struct run_models *mode
 }
 
 int command_convert(struct cli *c) {
-    struct check_state k = {0};
-    struct error e = {{0}};
+    struct check_state k = {};
+    struct error e = {};
     enum history_format to = (enum history_format)cli_number(c, OPTION_TO, FORMAT_JSONL);
     const char *output = c->given[OPTION_OUTPUT];
     int status = EXIT_VALID;

@@ -30,7 +30,7 @@ int parse_u64(const char *text, uint64_t max, uint64_t *out, const char **end) {
 }
 
 static int parse_number(const char *text, uint64_t low, uint64_t high, uint64_t *out) {
-    const char *end = NULL;
+    const char *end = nullptr;
     return parse_u64(text, high, out, &end) || *end || *out < low ? -1 : 0;
 }
 
@@ -41,7 +41,7 @@ static uint64_t unit_seconds(const char *unit) {
 }
 
 int parse_seconds(const char *text, uint64_t *ns) {
-    const char *at = NULL;
+    const char *at = nullptr;
     uint64_t seconds = 0;
     if (parse_u64(text, RUN_MAX_S, &seconds, &at)) return -1;
     *ns = seconds * NS_PER_S;
@@ -57,12 +57,12 @@ int parse_seconds(const char *text, uint64_t *ns) {
 
 /* Parses an age such as 30d. The unit is required, or "--older 30" would prune all but the last 30 seconds. */
 static int parse_age(const char *text, uint64_t *seconds) {
-    const char *at = NULL;
+    const char *at = nullptr;
     return parse_u64(text, UINT32_MAX, seconds, &at) || (*seconds *= unit_seconds(at)) == 0 ? -1 : 0;
 }
 
 static int parse_percent(const char *text, uint64_t *percent) {
-    const char *at = NULL;
+    const char *at = nullptr;
     return parse_u64(text, 1000, percent, &at) || (*at && strcmp(at, "%") != 0) ? -1 : 0;
 }
 
@@ -86,7 +86,7 @@ static int parse_outcome(const char *text, uint64_t *number) {
 }
 
 static int parse_seeds(const char *text, struct seed_range *out) {
-    const char *at = NULL;
+    const char *at = nullptr;
     if (parse_u64(text, SEED_MAX, &out->first, &at)) return -1;
     out->last = out->first;
     if (*at == 0) return 0;
@@ -99,9 +99,9 @@ static int parse_seeds(const char *text, struct seed_range *out) {
 }
 
 static int parse_fault_kinds(const char *text, uint64_t *mask) {
-    char *copy = xstrdup(text), *rest = NULL;
+    char *copy = xstrdup(text), *rest = nullptr;
     int kind = 0;
-    for (char *name = strtok_r(copy, ",", &rest); name && kind >= 0; name = strtok_r(NULL, ",", &rest)) {
+    for (char *name = strtok_r(copy, ",", &rest); name && kind >= 0; name = strtok_r(nullptr, ",", &rest)) {
         kind = fault_kind_find(name);
         if (kind >= 0) *mask |= 1u << kind;
     }
@@ -151,17 +151,17 @@ static int parse_set(struct cli *c, char *text) {
 
 static int parse_renaming(struct cli *c, char *text, bool rename) {
     char *equals = strchr(text, '=');
-    if (!*text || strchr(text, ',') || (equals != NULL) != rename || c->renamings_count == RENAMINGS_MAX) return -1;
+    if (!*text || strchr(text, ',') || (equals != nullptr) != rename || c->renamings_count == RENAMINGS_MAX) return -1;
     if (equals && (equals == text || !equals[1] || strchr(equals + 1, '='))) return -1;
     if (equals) *equals = 0;
-    c->renamings[c->renamings_count++] = (struct renaming){text, equals ? equals + 1 : NULL};
+    c->renamings[c->renamings_count++] = (struct renaming){text, equals ? equals + 1 : nullptr};
     return 0;
 }
 
 static const struct option_row rows[] = {
 #define OPTION(name, ...) [OPTION_##name] = {__VA_ARGS__},
 #include "harness/cli/options.def"
-    [OPTIONS_COUNT] = {0},
+    [OPTIONS_COUNT] = {},
 };
 
 const struct option_row *options_of(const struct command *k) {
@@ -202,7 +202,7 @@ static int refuse_option(const struct cli *c, const char *typed, struct error *e
     size_t count = 0;
     for (int i = 0; table[i].name; i++)
         if (accepts_option(c->command, i)) names[count++] = table[i].name;
-    near = typed[1] == '-' ? nearest_name(typed + 2, names, count) : NULL;
+    near = typed[1] == '-' ? nearest_name(typed + 2, names, count) : nullptr;
     return error_set(e, "%s has no option %s%s%s%s; `harrow help %s` lists its options", c->command->name, typed,
                      near ? ", did you mean --" : "", near ? near : "", near ? "?" : "", c->command->name);
 }
@@ -237,7 +237,7 @@ static int parse_value(struct cli *c, int option, char *value) {
 /* Parses the option at argv[*at]. Its value is in the same word or in the next one. */
 static int parse_option(struct cli *c, int argc, char **argv, int *at, struct error *e) {
     char *word = argv[*at], *equals = strchr(word, '=');
-    char *value = word[1] == '-' ? (equals ? equals + 1 : NULL) : word[2] ? word + 2 : NULL;
+    char *value = word[1] == '-' ? (equals ? equals + 1 : nullptr) : word[2] ? word + 2 : nullptr;
     int option = option_find(c->command, word);
     if (option < 0) return refuse_option(c, word, e);
     const struct option_row *row = &options_of(c->command)[option];
@@ -251,7 +251,7 @@ static int parse_option(struct cli *c, int argc, char **argv, int *at, struct er
                        (c->given[OPTION_TARGET] || (c->given[OPTION_TARGETS] && strncmp(word, "--targets", 9) != 0));
     if (adds_target && accepts_option(c->command, OPTION_TARGETS))
         fprintf(stderr, "harrow: %s replaces the earlier targets; name all in one option: --targets A,B\n", word);
-    if (row == &rows[OPTION_TARGET]) c->given[OPTION_TARGETS] = NULL;
+    if (row == &rows[OPTION_TARGET]) c->given[OPTION_TARGETS] = nullptr;
     if (!row->value)
         c->given[option] = "";
     else if (parse_value(c, option, value))
@@ -344,7 +344,7 @@ struct run_request cli_request(const struct cli *c) {
     struct run_request r = {.has_seed = c->given[OPTION_SEED], .sets_count = c->sets_count};
     memcpy(r.sets, c->sets, sizeof r.sets);
     r.options = (struct run_options){
-        .target = c->given[OPTION_TARGET] ? target_named(c->given[OPTION_TARGET]) : NULL,
+        .target = c->given[OPTION_TARGET] ? target_named(c->given[OPTION_TARGET]) : nullptr,
         .mutant = c->given[OPTION_MUTANT],
         .world = world_named(c->given[OPTION_WORLD]),
         .hosts = {c->given[OPTION_HOSTS], c->given[OPTION_CONNECT], c->given[OPTION_LINKS]},
@@ -393,7 +393,7 @@ static const struct command pragma = {
 
 /* Joins the options of all pragma lines into one string. */
 static char *pragma_words(struct bytes text) {
-    struct buffer words = {0};
+    struct buffer words = {};
     const char *at = (const char *)text.data, *end = at + text.size;
     while (at < end) {
         const char *newline = memchr(at, '\n', (size_t)(end - at));
@@ -415,7 +415,7 @@ static char *locate_target(const char *spec, const char *scenario) {
     char *directory = slash ? xformat("%.*s", (int)(slash - scenario), scenario) : xstrdup(".");
     char *name = xformat("%.*s", (int)third_party_name_size(spec), spec);
     bool is_plain_path = *name != '/' && !strstr(name, HERE) && (strchr(name, '/') || strcasestr(name, ".lua"));
-    struct buffer out = {0};
+    struct buffer out = {};
     if (is_plain_path && access(name, F_OK) != 0 && folder_has(directory, name)) buffer_printf(&out, "%s/", directory);
     for (const char *at; (at = strstr(spec, HERE)); spec = at + strlen(HERE))
         buffer_printf(&out, "%.*s%s", (int)(at - spec), spec, directory);
@@ -426,18 +426,18 @@ static char *locate_target(const char *spec, const char *scenario) {
 }
 
 static int parse_pragma(struct source *s, struct error *e) {
-    char *argv[PRAGMA_WORDS_MAX], *rest = NULL;
+    char *argv[PRAGMA_WORDS_MAX], *rest = nullptr;
     int argc = 0;
     struct cli pinned = {.command = &pragma};
     s->pinned_words = pragma_words(s->text);
-    for (char *w = strtok_r(s->pinned_words, " \t\r", &rest); w; w = strtok_r(NULL, " \t\r", &rest)) {
+    for (char *w = strtok_r(s->pinned_words, " \t\r", &rest); w; w = strtok_r(nullptr, " \t\r", &rest)) {
         if (argc == PRAGMA_WORDS_MAX)
             return error_set(e, "%s: too many words (at most %d) in the line \"" PRAGMA "\"", s->name,
                              PRAGMA_WORDS_MAX);
         argv[argc++] = w;
     }
     bool help_asked;
-    struct error inner = {{0}};
+    struct error inner = {};
     if (options_parse(&pinned, argc, argv, &help_asked, &inner) || help_asked)
         return error_set(e, "%s: in a \"" PRAGMA "\" line: %s", s->name, inner.text);
     s->pinned = cli_request(&pinned);
@@ -450,7 +450,7 @@ static int parse_pragma(struct source *s, struct error *e) {
 }
 
 int cli_source_load(struct source *s, const char *argument, struct error *e) {
-    *s = (struct source){0};
+    *s = (struct source){};
     if (script_find(argument, &s->name, &s->text, e)) return -1;
     if (parse_pragma(s, e) == 0) return 0;
     scenario_source_free(s);

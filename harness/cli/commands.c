@@ -28,13 +28,13 @@ const struct command commands[] = {
 #define COMMAND(name, group, arguments, required, optional, doc, options, help)                                        \
     {#name, group, arguments, required, optional, command_##name, doc, help, options},
 #include "harness/cli/commands.def"
-    {0},
+    {},
 };
 
 const struct command *command_find(const char *name) {
     for (const struct command *k = commands; k->name; k++)
         if (strcmp(k->name, name) == 0) return k;
-    return NULL;
+    return nullptr;
 }
 
 static int refuse_command(const char *typed) {
@@ -81,8 +81,8 @@ static json_t *all_commands_json(void) {
 /* Returns the paths of the pages in the manual's directory, which may be NULL. */
 static json_t *manual_pages(const char *manual) {
     json_t *pages = json_array();
-    glob_t found = {0};
-    if (manual && glob(text_printf("%s/{,*/,*/*/}*.md", manual), GLOB_BRACE, NULL, &found) == 0)
+    glob_t found = {};
+    if (manual && glob(text_printf("%s/{,*/,*/*/}*.md", manual), GLOB_BRACE, nullptr, &found) == 0)
         for (size_t i = 0; i < found.gl_pathc; i++) json_array_append_new(pages, json_text(found.gl_pathv[i]));
     globfree(&found);
     return pages;
@@ -110,7 +110,7 @@ static const struct command *command_with_verb(const char *verb) {
     for (const struct command *k = commands; k->name; k++)
         for (char *rest = strdupa(k->arguments), *word; (word = strsep(&rest, " |[]"));)
             if (*word >= 'a' && *word <= 'z' && strcmp(word, verb) == 0) return k;
-    return NULL;
+    return nullptr;
 }
 
 /* Returns what the user typed, and all that the help searches besides the descriptions. */
@@ -151,7 +151,7 @@ static int explain(const struct cli *c, const char *typed) {
     json_t *asked = question_json(typed), *names = help_names(typed), *keys = json_object_get(asked, "keys");
     for (size_t i = 0; i < json_array_size(keys); i++)
         json_array_append(names, json_object_get(json_array_get(keys, i), "name"));
-    const struct command *owner = has_name(names, typed) ? NULL : command_with_verb(typed);
+    const struct command *owner = has_name(names, typed) ? nullptr : command_with_verb(typed);
     for (const struct command *k = commands; k->name; k++)
         for (size_t i = 0; options_of(k)[i].name; i++)
             if (k->options & OPTION_BIT(i))
@@ -186,7 +186,8 @@ int command_help(struct cli *c) {
 int command_demo(struct cli *c) {
     char self[4096];
     if (realpath("/proc/self/exe", self))
-        execlp("bash", "bash", "-c", embedded_find("harness/cli/demo.sh")->text, "demo", self, cli_rundb_path(c), NULL);
+        execlp("bash", "bash", "-c", embedded_find("harness/cli/demo.sh")->text, "demo", self, cli_rundb_path(c),
+               nullptr);
     return cli_usage(c, "cannot start bash: %s", strerror(errno));
 }
 
@@ -215,10 +216,10 @@ static void offer_help(const char *typed) {
 }
 
 static void offer_runs(const char *typed) {
-    struct run_info *runs = NULL;
+    struct run_info *runs = nullptr;
     size_t count = 0;
     offer_word(typed, "last");
-    if (store_list_runs(cli_rundb_path(&(struct cli){0}), &runs, &count, NULL)) return;
+    if (store_list_runs(cli_rundb_path(&(struct cli){}), &runs, &count, nullptr)) return;
     for (size_t i = 0; i < count; i++) offer_word(typed, "%s", runs[i].run);
     run_infos_free(runs, count);
 }
@@ -241,7 +242,7 @@ static void offer_literals(const char *typed, const char *usage) {
 /* Prints the completions of the last word. */
 static void print_completions(char **words, size_t count) {
     const char *typed = count ? words[count - 1] : "", *before = count > 1 ? words[count - 2] : "";
-    const struct command *k = count > 1 ? command_find(words[0]) : NULL;
+    const struct command *k = count > 1 ? command_find(words[0]) : nullptr;
     int option = k && *before == '-' && before[1] ? option_find(k, before) : -1;
     const char *name = option < 0 ? "" : options_of(k)[option].name;
     if (!k) {
@@ -300,12 +301,12 @@ static int blame_full_disk(const struct cli *c) {
 }
 
 static int run_command(const char *name, int argc, char **argv) {
-    struct error e = {{0}};
+    struct error e = {};
     struct cli c = {.command = command_find(name)};
     bool help_asked = false;
     if (!c.command) return refuse_command(name);
     if (options_parse(&c, argc, argv, &help_asked, &e)) return cli_fail(EXIT_USAGE, &c, &e);
-    if (help_asked) return cli_print(&(struct cli){0}, "help.command", command_json(c.command));
+    if (help_asked) return cli_print(&(struct cli){}, "help.command", command_json(c.command));
     choose_default_world(&c);
     if (shows_progress(&c)) progress_start();
     progress_show("harrow %s", name);
@@ -315,10 +316,10 @@ static int run_command(const char *name, int argc, char **argv) {
 }
 
 int cli_main(int argc, char **argv) {
-    struct error e = {{0}};
+    struct error e = {};
     if (argc < 2) {
         stdout = stderr; /* here the help is an error message */
-        command_help(&(struct cli){0});
+        command_help(&(struct cli){});
         return EXIT_USAGE;
     }
     if (strcmp(argv[1], "agent") == 0 && argc == 2 && agent_serve(&e)) { /* started by --hosts */
@@ -330,13 +331,13 @@ int cli_main(int argc, char **argv) {
     else if (strcmp(argv[1], "--build") == 0) /* for hosts/remote/start.sh */
         printf("%s\n", harrow_build);
     else if (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0)
-        command_help(&(struct cli){0});
+        command_help(&(struct cli){});
     else if (strcmp(argv[1], "--man") == 0) /* for the Makefile */
-        cli_print(&(struct cli){0}, "help.man", all_commands_json());
+        cli_print(&(struct cli){}, "help.man", all_commands_json());
     else if (strcmp(argv[1], "--reference") == 0 && argc == 3) /* for the Makefile */
         write_reference(argv[2]);
     else if (strcmp(argv[1], "--definitions") == 0) /* for the Lua language server */
-        fputs(render_text("api.editor.definitions", NULL), stdout);
+        fputs(render_text("api.editor.definitions", nullptr), stdout);
     else if (strcmp(argv[1], "--complete") == 0)
         print_completions(argv + 2, (size_t)argc - 2);
     else

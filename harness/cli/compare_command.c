@@ -15,7 +15,7 @@
 /* Writing JSON removes its unprinted parts, so that comes last. */
 static int write_result_files(const struct cli *c, const struct grid *s, json_t *root, struct error *e) {
     const char *folder = c->given[OPTION_OUT];
-    struct error warning = {{0}};
+    struct error warning = {};
     json_object_set_new(json_object_get(root, UNPRINTED), "folder", result_text(folder));
     struct buffer masked = {};
     struct bytes text = secrets_hidden(s->points->common.scenario_text, &masked);
@@ -23,7 +23,7 @@ static int write_result_files(const struct cli *c, const struct grid *s, json_t 
                         json_stringn_nocheck((const char *)text.data, text.size));
     buffer_free(&masked);
     int failed = render_file(s->sweeps_count ? "compare.sweep.csv" : "compare.terminal.csv", root,
-                             text_printf("%s/compare.csv", folder), NULL, e) ||
+                             text_printf("%s/compare.csv", folder), nullptr, e) ||
                  render_file(s->sweeps_count ? "compare.sweep_page.write" : "compare.page.write", root,
                              text_printf("%s/compare.html", folder), &warning, e) ||
                  result_write_json(text_printf("%s/compare.json", folder), root, e);
@@ -34,7 +34,7 @@ static int write_result_files(const struct cli *c, const struct grid *s, json_t 
 
 static int print_results(const struct cli *c, const struct grid *s) {
     FILE *out = cli_out(c);
-    struct error e = {{0}};
+    struct error e = {};
     bool whole = !shard_is_part(c->shard); /* a shard has too few of the runs for a table */
     bool writes = whole && c->given[OPTION_OUT];
     uint64_t done = s->batch.totals.done;
@@ -106,7 +106,7 @@ static int prepare_grid(struct grid *s, struct cli *c, struct error *e) {
 }
 
 static int compare_targets(struct cli *c) {
-    struct error e = {{0}};
+    struct error e = {};
     const char *names = cli_text(c, OPTION_TARGETS, cli_text(c, OPTION_TARGET, protocol_names()));
     struct grid s = {cli_batch(c), c->arguments[0], names, c->sweeps, c->sweeps_count, c->given[OPTION_WORLDS]};
     int status = prepare_grid(&s, c, &e)                            ? cli_fail(EXIT_USAGE, c, &e)
@@ -122,13 +122,13 @@ int command_compare(struct cli *c) {
 
 static int print_answers(const struct cli *c, const struct study *s) {
     const char *folder = cli_rundb_path(c);
-    struct error e = {{0}};
+    struct error e = {};
     json_t *root = study_json(s);
     int status = compares_status(s->compares, s->count);
     if (!c->json && !c->quiet)
         fputs(render_text(c->verbose ? "compare.tradeoffs.whole" : "compare.tradeoffs.brief", root), stdout);
     fputs(render_text("compare.terminal.problems", root), cli_out(c));
-    if (render_file("compare.tradeoffs.write", root, text_printf("%s/tradeoffs.html", folder), NULL, &e) ||
+    if (render_file("compare.tradeoffs.write", root, text_printf("%s/tradeoffs.html", folder), nullptr, &e) ||
         result_write_json(text_printf("%s/tradeoffs.json", folder), root, &e))
         status = cli_write_failed(status, c, &e);
     else
@@ -139,7 +139,7 @@ static int print_answers(const struct cli *c, const struct study *s) {
 
 int command_tradeoffs(struct cli *c) {
     struct study s = {cli_batch(c)};
-    struct error e = {{0}};
+    struct error e = {};
     int status;
     if (study_prepare(&s, c->given[OPTION_TARGETS], &e) || make_output_folder(cli_rundb_path(c), &e))
         status = cli_fail(EXIT_USAGE, c, &e);

@@ -26,7 +26,7 @@ void print_followed_cause(const struct cli *c, const struct check_result *checks
 
 /* Runs the shrunk scenario and stores the run. If that fails, out->run_id stays empty. */
 static int store_run(const struct cli *c, struct run_options o, struct run_result *out, struct error *e) {
-    struct error why = {{0}};
+    struct error why = {};
     o.observers.interrupts = repetition_interrupts(&o);
     if (o.observers.interrupts && interrupt_count) return 0;
     progress_show("storing the shrunk run");
@@ -69,12 +69,12 @@ static void print_stored_run(const struct cli *c, const struct shrunk *s, const 
     if (*stored->run_id && stored->verdict != VERDICT_INVALID &&
         !(repetition_interrupts(&s->options) && interrupt_count)) {
         fprintf(out, "warning: the shrunk run did not fail when harrow repeated it\n");
-        repeat_to_find_difference(out, &s->options, NULL);
+        repeat_to_find_difference(out, &s->options, nullptr);
     }
     if (!s->stopped_early) return;
     const char *when = s->out_of_time ? "at the limit of --for" : "at its limit";
     fprintf(out, "note     shrinking stopped early, %s", interrupt_count ? "when it was interrupted" : when);
-    struct buffer command = {0};
+    struct buffer command = {};
     buffer_printf(&command, "harrow shrink %s", stored->run_id);
     if (!s->out_of_time && !interrupt_count) buffer_printf(&command, " --runs %lu", 2 * s->runs + 100);
     if (folder) run_add_option(&command, "--out", folder);
@@ -113,7 +113,7 @@ static int save_smallest(const struct cli *c, const struct shrunk *s, const char
     buffer_free(&text);
     if (failed) {
         free(*path);
-        *path = NULL;
+        *path = nullptr;
     } else {
         char *command = replay_command_for(*path, &o, o.seed);
         fprintf(cli_out(c), "shrunk   %s\n", command);
@@ -128,7 +128,7 @@ static int save_smallest(const struct cli *c, const struct shrunk *s, const char
 
     o.scenario_name = *path ? *path : SHRUNK_FILE;
     o.test_file = c->given[OPTION_WRITE];
-    return store_run(c, o, stored, failed ? NULL : e) || failed ? -1 : 0;
+    return store_run(c, o, stored, failed ? nullptr : e) || failed ? -1 : 0;
 }
 
 static json_t *shrunk_json(const struct shrunk *s, const struct run_result *stored, const char *smallest) {
@@ -148,10 +148,10 @@ static int save_result(const struct cli *c, const struct shrunk *s, const char *
     uint64_t seed = s->options.seed;
     json_t *test = json_null();
     int failed = test_path ? cli_write_test(c, s, deadline_wall_ns, &test, &seed, e) : 0;
-    const char *file = failed ? NULL : test_path ? test_path : smallest;
+    const char *file = failed ? nullptr : test_path ? test_path : smallest;
     if (file && test_path) fprintf(cli_out(c), "written  %s\n", file);
 
-    char *command = file ? replay_command_for(file, &s->options, seed) : NULL;
+    char *command = file ? replay_command_for(file, &s->options, seed) : nullptr;
     json_object_update_new(result, json_pack("{s:o, s:o, s:o}", "file", json_text_or_null(file), "replay",
                                              json_text_or_null(command), "test", test));
     free(command);
@@ -161,14 +161,14 @@ static int save_result(const struct cli *c, const struct shrunk *s, const char *
 int cli_shrink(const struct cli *c, const struct run_options *o, const char *folder, uint64_t deadline_wall_ns,
                json_t **out, struct error *e) {
     struct shrunk s;
-    struct run_result stored = {0};
+    struct run_result stored = {};
     struct shrink_options how = {cli_jobs(c), c->number[OPTION_RUNS], deadline_wall_ns, show_progress};
     uint64_t now_ns = monotonic_ns();
     if (c->given[OPTION_WRITE] && deadline_wall_ns > now_ns) /* the test needs some of the time */
         how.deadline_wall_ns -= (deadline_wall_ns - now_ns) / 2;
     fflush(cli_out(c));
     int failed = shrink(o, &how, &s, e);
-    if (s.passes_now && !o->target->runs_in_process) repeat_to_find_difference(cli_out(c), o, NULL);
+    if (s.passes_now && !o->target->runs_in_process) repeat_to_find_difference(cli_out(c), o, nullptr);
     if (s.interrupted) fprintf(cli_out(c), "note     shrinking was interrupted while it repeated the failing run\n");
     if (failed) return s.interrupted ? 0 : -1;
 
@@ -176,11 +176,11 @@ int cli_shrink(const struct cli *c, const struct run_options *o, const char *fol
         print_fitted(cli_out(c), "note     the run no longer has its stored cause, so harrow kept this one: %s\n",
                      cause_label(s.cause).text);
     print_shrunk_scenario(c, &s);
-    char *smallest = NULL;
+    char *smallest = nullptr;
     failed = folder ? save_smallest(c, &s, folder, &smallest, &stored, e) : 0;
     print_stored_run(c, &s, &stored);
     *out = shrunk_json(&s, &stored, smallest);
-    if (save_result(c, &s, smallest, deadline_wall_ns, *out, failed ? NULL : e)) failed = -1;
+    if (save_result(c, &s, smallest, deadline_wall_ns, *out, failed ? nullptr : e)) failed = -1;
     run_result_free(&stored);
     free(smallest);
     shrunk_free(&s);
@@ -203,9 +203,9 @@ static int check_invalid(const struct cli *c, const struct run_info *info, struc
 }
 
 static int shrink_stored_run(struct cli *c, struct replay *r) {
-    print_followed_cause(c, r->checks, r->checks_count, r->options.cause, NULL);
-    struct error e = {{0}};
-    json_t *result = NULL;
+    print_followed_cause(c, r->checks, r->checks_count, r->options.cause, nullptr);
+    struct error e = {};
+    json_t *result = nullptr;
     if (check_invalid(c, &r->info, &e) || cli_check_write_option(c, &r->options, &e))
         return cli_fail(EXIT_USAGE, c, &e);
     if (!c->quiet) print_header(cli_out(c), &r->options);
@@ -226,19 +226,19 @@ int command_shrink(struct cli *c) {
  * NULL if it cannot be read. */
 static struct history *stored_history(const struct replay *r) {
     struct error ignored;
-    struct rundb *s = store_find_run(r->store, r->name, true, NULL, &ignored);
+    struct rundb *s = store_find_run(r->store, r->name, true, nullptr, &ignored);
     struct history *h = history_new();
     bool failed = !s || rundb_load(s, r->info.run, h, &ignored);
     rundb_close(s);
     if (failed) history_free(h);
-    return failed ? NULL : h;
+    return failed ? nullptr : h;
 }
 
 /* A broken rule of the log has no operations, and often no log line. The states of the nodes explain it. */
 static void add_states(const struct replay *r, const struct check_result *violation, json_t *explanation) {
     if (!check_has(violation, TRAIT_OF_STATES)) return;
     struct history *stored = stored_history(r); /* the facts refer to its texts */
-    char *states = stored ? run_states_before(r->folder, stored, violation) : NULL;
+    char *states = stored ? run_states_before(r->folder, stored, violation) : nullptr;
     if (states) json_object_set_new(explanation, "states", json_text(states));
     free(states);
     history_free(stored);
@@ -256,20 +256,20 @@ static size_t size_of_lines(const char *text, size_t lines) {
 static void print_opening(const struct cli *c, const struct replay *r, const struct run_result *result,
                           const struct history *h) {
     const struct check_result *check = run_deciding_check(result);
-    bool is_described = outage_of(check, NULL) || check->diagnosis.misses;
-    if (!is_described) print_followed_cause(c, r->checks, r->checks_count, r->options.cause, NULL);
+    bool is_described = outage_of(check, nullptr) || check->diagnosis.misses;
+    if (!is_described) print_followed_cause(c, r->checks, r->checks_count, r->options.cause, nullptr);
     char *outages = report_outages_text(
         &(struct report_input){&r->info, h, result->checks, result->checks_count, .nodes = result->nodes});
-    size_t lines = c->verbose || !outage_of(check, NULL) ? SIZE_MAX : OPENING_LINES;
+    size_t lines = c->verbose || !outage_of(check, nullptr) ? SIZE_MAX : OPENING_LINES;
     if (outages) fprintf(cli_out(c), "%.*s\n", (int)size_of_lines(outages, lines), outages);
     free(outages);
-    if (is_described) print_followed_cause(c, r->checks, r->checks_count, r->options.cause, NULL);
+    if (is_described) print_followed_cause(c, r->checks, r->checks_count, r->options.cause, nullptr);
 }
 
 static int explain_and_print(struct cli *c, const struct replay *r, const struct run_result *result,
                              const struct history *h, const struct observations *seen) {
-    struct error e = {{0}}, warning = {{0}};
-    struct buffer text = {0};
+    struct error e = {}, warning = {};
+    struct buffer text = {};
     char path[PATH_MAX];
     progress_show("running variants of the failing run");
     json_t *x = explain_failure(&r->options, result, h, seen, cli_jobs(c), cli_number(c, OPTION_FOR, 300 * NS_PER_S));
@@ -283,7 +283,8 @@ static int explain_and_print(struct cli *c, const struct replay *r, const struct
         cli_print_json(c, x);
         return EXIT_UNKNOWN;
     }
-    struct rundb *s = explanation_save(x, r->folder, &e) ? NULL : store_find_run(r->store, r->name, true, NULL, &e);
+    struct rundb *s =
+        explanation_save(x, r->folder, &e) ? nullptr : store_find_run(r->store, r->name, true, nullptr, &e);
     int failed =
         !s || run_write_report(s, &r->info, h, result->checks, result->checks_count, path, sizeof path, &warning, &e);
     if (!failed) fprintf(cli_out(c), "report   %s\n", path);
@@ -293,12 +294,12 @@ static int explain_and_print(struct cli *c, const struct replay *r, const struct
 }
 
 static int explain_run(struct cli *c, struct replay *r) {
-    struct error e = {{0}};
+    struct error e = {};
     if (check_invalid(c, &r->info, &e)) return cli_fail(EXIT_USAGE, c, &e);
     struct run_result result;
     struct runner *runner = runner_new();
     struct run_options first = r->options;
-    struct observations seen = {0};
+    struct observations seen = {};
     observations_attach(&seen, &first);
     first.observers.interrupts = &interrupt_at_once;
     progress_show("repeating the failing run");
@@ -313,7 +314,7 @@ static int explain_run(struct cli *c, struct replay *r) {
             c, "%s cannot be reproduced: it was interrupted, or harrow or the target has changed since; run it again",
             r->info.run);
     } else {
-        struct history *stored = outage_of(run_deciding_check(&result), NULL) ? stored_history(r) : NULL;
+        struct history *stored = outage_of(run_deciding_check(&result), nullptr) ? stored_history(r) : nullptr;
         status = explain_and_print(c, r, &result, stored ? stored : runner_history(runner), &seen);
         history_free(stored);
     }

@@ -54,7 +54,7 @@ static void store_if_missing(const struct cli *c, const struct hunt *h, bool shr
     if (!is_missing || !(has_time(c) || shrinks) || interrupt_count > (interrupts ? 0 : 1)) return;
 
     progress_show("repeating the failing seed");
-    if (!hunt_store_run(h, NULL, interrupts, &second)) return;
+    if (!hunt_store_run(h, nullptr, interrupts, &second)) return;
     hunt_take_second_run(h, &second, f);
     f->differs &= !interrupt_count; /* the first run may have been cut short */
     struct pool_report v;
@@ -68,7 +68,7 @@ static void store_if_missing(const struct cli *c, const struct hunt *h, bool shr
 /* Takes the whole reason from the stored run, since a worker's report may have cut it. */
 static void read_stored_failure(const struct cli *c, struct run_result *result) {
     struct error e;
-    struct run_info info = {0};
+    struct run_info info = {};
     struct check_row *rows;
     struct history *history = history_new();
     struct rundb *s = store_find_run(cli_rundb_path(c), result->run_id, true, &info, &e);
@@ -92,7 +92,7 @@ static const struct check_result *failed_tests(const struct run_result *result) 
         if (check->verdict != VERDICT_VALID && !check->not_exercised && check_has(check, TRAIT_SHOWS_OUTPUT))
             return check;
     }
-    return NULL;
+    return nullptr;
 }
 
 static void show_failure(const struct cli *c, const struct hunt *h, struct run_result *result) {
@@ -105,7 +105,7 @@ static void show_failure(const struct cli *c, const struct hunt *h, struct run_r
     if (report) snprintf(result->report_path, sizeof result->report_path, "%s", report);
     free(report);
     if (*f->run && !f->differs) read_stored_failure(c, result);
-    const char *title = f->verdict == VERDICT_INVALID ? cause_title(f->cause) : NULL;
+    const char *title = f->verdict == VERDICT_INVALID ? cause_title(f->cause) : nullptr;
     if (title && !result->checks) result->story.title = xstrdup(title);
 
     if (f->differs)
@@ -114,8 +114,8 @@ static void show_failure(const struct cli *c, const struct hunt *h, struct run_r
                          ? "this is a bug in harrow, please report it"
                          : "this failure is not reproducible, so harrow does not look for a smaller run");
     fprintf(out, "\nseed %lu\n", o.seed);
-    struct buffer drawn = {0};
-    if (c->verbose && draw_scenario(&o, &drawn, NULL)) fprintf(out, "%s\n", (char *)drawn.data);
+    struct buffer drawn = {};
+    if (c->verbose && draw_scenario(&o, &drawn, nullptr)) fprintf(out, "%s\n", (char *)drawn.data);
     buffer_free(&drawn);
 
     /* The reason has only the last line of a test's output, which seldom says what went wrong. */
@@ -151,7 +151,7 @@ static int finish_failure(const struct cli *c, const struct hunt *h, struct run_
     show_failure(c, h, stored);
     if (f->refused) cli_usage(c, "%s", f->why);
 
-    char *folder = *f->run ? xformat("%s/%s", cli_rundb_path(c), f->run) : NULL;
+    char *folder = *f->run ? xformat("%s/%s", cli_rundb_path(c), f->run) : nullptr;
     if (f->differs) find_difference(c, &o, folder);
     shrinks &= !f->differs && !interrupt_count;
     if (shrinks) print_followed_cause(c, stored->checks, stored->checks_count, f->cause, stored->run_id);
@@ -165,16 +165,17 @@ static int finish_failure(const struct cli *c, const struct hunt *h, struct run_
  * has made the second run. */
 static bool repeat_first_seed(const struct cli *c, struct hunt *h) {
     if (h->failures || h->options.target->runs_in_process || cli_real_time(c) || !h->first_hash) return false;
-    struct run_result result = {0};
+    struct run_result result = {};
     bool differs = h->first_differs;
     if (has_time(c) && !interrupt_count)
-        differs |= run_once(&h->options, &result, NULL) == 0 && result.trace_hash != h->first_hash && !interrupt_count;
+        differs |=
+            run_once(&h->options, &result, nullptr) == 0 && result.trace_hash != h->first_hash && !interrupt_count;
     if (differs) {
         note_counts_add(&h->batch.notes, NOTE_RUNS_DIFFER,
                         text_printf("two runs with seed %lu differ, so failures of this target may not be "
                                     "reproducible%s",
                                     h->options.seed, h->code ? "; if it notices breakpoints, use --no-coverage" : ""));
-        find_difference(c, &h->options, NULL);
+        find_difference(c, &h->options, nullptr);
     }
     run_result_free(&result);
     return differs;
@@ -257,7 +258,7 @@ static int write_junit(const char *path, json_t *hunt, struct error *e) {
 
 static json_t *hunt_command_json(const struct cli *c, const struct hunt *h) {
     const struct run_batch *b = &h->batch;
-    struct buffer out = {0};
+    struct buffer out = {};
     char *settings = run_settings(&h->options);
     buffer_printf(&out, c->arguments_count ? "harrow" : "harrow hunt");
     if (c->arguments_count) run_add_option(&out, "hunt", c->arguments[0]);
@@ -293,7 +294,7 @@ static void write_page(const struct cli *c, const struct hunt *h, json_t *hunt) 
     if (c->given[OPTION_NO_REPORT] || !is_folder(cli_rundb_path(c))) return;
     json_object_set_new(json_object_get(hunt, UNPRINTED), "reports", runs_with_reports(c, h));
     json_object_set_new(json_object_get(hunt, UNPRINTED), "command", hunt_command_json(c, h));
-    if (render_file("hunt.write", hunt, path, NULL, &e)) {
+    if (render_file("hunt.write", hunt, path, nullptr, &e)) {
         fprintf(cli_out(c), "note     %s\n", e.text);
         return;
     }
@@ -302,16 +303,16 @@ static void write_page(const struct cli *c, const struct hunt *h, json_t *hunt) 
 }
 
 static int finish_hunt(const struct cli *c, struct hunt *h) {
-    struct error e = {{0}};
-    struct run_result stored = {0};
+    struct error e = {};
+    struct run_result stored = {};
     int status;
     h->contradicts_record = repeat_first_seed(c, h) && merges_shards(c);
-    json_t *shrunk = NULL, *hunt = hunt_json(h, &status);
+    json_t *shrunk = nullptr, *hunt = hunt_json(h, &status);
     const struct pool_report *f = h->failures;
     json_object_set_new(hunt, "coverage", hunt_code_result(h));
     const json_t *first_group = json_array_get(json_object_get(hunt, "test_failures"), 0);
     if (!f && first_group && !json_true_at(first_group, "allowed"))
-        note_counts_add(&h->batch.notes, NOTE_UNCOUNTED_TESTS, NULL);
+        note_counts_add(&h->batch.notes, NOTE_UNCOUNTED_TESTS, nullptr);
     note_counts_report(h->batch.notes, hunt);
     print_hunt(c, hunt);
     if (c->given[OPTION_JUNIT] && write_junit(c->given[OPTION_JUNIT], hunt, &e))
@@ -343,13 +344,13 @@ static int choose_node_workload(const struct cli *c, struct source *source, stru
     struct run_options *o = &h->options;
     if (c->arguments_count || !o->target->maelstrom_workloads) return 0;
     if (!sets_find(o->sets, o->sets_count, "workload")) {
-        const char *found = prepare_process(o, e) ? NULL : hunt_find_workload(o, e);
+        const char *found = prepare_process(o, e) ? nullptr : hunt_find_workload(o, e);
         if (!found) return -1;
         source->sets[o->sets_count++] = (struct script_set){"workload", found};
         print_fitted(cli_out(c), "note     the node serves the workload %s; --set workload=NAME chooses another\n",
                      found);
     }
-    if (!sets_find(o->sets, o->sets_count, "faults")) note_counts_add(&h->batch.notes, NOTE_FAULTS_LEFT_OUT, NULL);
+    if (!sets_find(o->sets, o->sets_count, "faults")) note_counts_add(&h->batch.notes, NOTE_FAULTS_LEFT_OUT, nullptr);
     return 0;
 }
 
@@ -381,7 +382,7 @@ static int adapt_to_machine(const struct cli *c, struct source *source, struct h
     if (backend == BACKEND_SIMULATOR || backend == BACKEND_HOSTS) return 0;
     const struct capability *row = capability_first(unrequested_fault(c, o));
     if (row && prepare_process(o, e)) return -1; /* the table must try it under the conditions of a run */
-    const char *why = row ? row->machine_lacks(backend) : NULL;
+    const char *why = row ? row->machine_lacks(backend) : nullptr;
     if (!why) return 0;
 
     struct script_set set = {"power", "false"}, *slot = source->sets;
@@ -409,7 +410,7 @@ static void add_early_stop(const struct cli *c, struct source *source, struct ru
 /* The generated tests of overload and the focused runs have fixed settings; see choose_row in draw/overload.lua. */
 static bool leaves_out_overload(const struct cli *c, const struct run_options *o) {
     if (c->arguments_count || !o->target->runs_in_process || cli_real_time(c)) return false;
-    size_t harmless = sets_find(o->sets, o->sets_count, "known_bugs") != NULL;
+    size_t harmless = sets_find(o->sets, o->sets_count, "known_bugs") != nullptr;
     return o->sets_count > harmless && !sets_find(o->sets, o->sets_count, "overload") &&
            !sets_find(o->sets, o->sets_count, "focus");
 }
@@ -424,7 +425,7 @@ static int prepare_hunt(const struct cli *c, struct source *source, struct hunt 
     if (!c->quiet) {
         fprintf(cli_out(c), "first seed %lu\n", o->seed);
         print_header(cli_out(c), o);
-        json_t *program = o->hosts.names ? NULL : target_program(o->target);
+        json_t *program = o->hosts.names ? nullptr : target_program(o->target);
         if (program) fprintf(cli_out(c), "program  %s\n", program_text(program).text);
         json_decref(program);
         fflush(cli_out(c));
@@ -433,15 +434,15 @@ static int prepare_hunt(const struct cli *c, struct source *source, struct hunt 
         print_fitted(cli_out(c),
                      "note     --time only moves the end of each run; --set time=%g also plans the faults for it\n",
                      (double)o->time_ns / 1e9);
-    if (cli_check_write_option(c, o, e) || scenario_check(o, NULL, e)) return -1;
-    if (leaves_out_overload(c, o)) note_counts_add(&h->batch.notes, NOTE_NO_FOCUSED_RUNS, NULL);
+    if (cli_check_write_option(c, o, e) || scenario_check(o, nullptr, e)) return -1;
+    if (leaves_out_overload(c, o)) note_counts_add(&h->batch.notes, NOTE_NO_FOCUSED_RUNS, nullptr);
     if (prepare_process(o, e)) return -1;
     shard_add_input(c->shard, o);
     return shard_open(c->shard, cli_out(c), e) || ((c->given[OPTION_OUT] || cli_real_time(c)) && cli_check_rundb(c, e));
 }
 
 static int hunt_seeds(struct cli *c) {
-    struct error e = {{0}};
+    struct error e = {};
     struct source source;
     /* Without a scenario, tolerate unknown runs: a random scenario may test nothing, as when a fault has no effect. */
     struct hunt h = {.batch = cli_batch(c),
@@ -476,9 +477,9 @@ int command_hunt(struct cli *c) {
 }
 
 int command_draw(struct cli *c) {
-    struct error e = {{0}};
+    struct error e = {};
     struct source source;
-    struct buffer text = {0};
+    struct buffer text = {};
     if (cli_source_load(&source, c->arguments_count ? c->arguments[0] : "anything", &e))
         return cli_fail(EXIT_USAGE, c, &e);
     struct run_request request = cli_request(c);
@@ -487,7 +488,7 @@ int command_draw(struct cli *c) {
     bool drawn = target_load(o.target, &e) && draw_scenario(&o, &text, &e);
     if (drawn) fputs((char *)text.data, stdout);
     if (run_steps_note(&o)) fprintf(stderr, "note     %s\n", run_steps_note(&o));
-    if (!drawn) (void)scenario_check(&o, NULL, &e); /* its error also says what the target accepts */
+    if (!drawn) (void)scenario_check(&o, nullptr, &e); /* its error also says what the target accepts */
     buffer_free(&text);
     scenario_source_free(&source);
     return drawn ? EXIT_VALID : cli_fail(EXIT_USAGE, c, &e);

@@ -10,9 +10,9 @@
 #include "targets/target.h"
 
 static json_t *scenario_json(const struct embedded_file *file) {
-    struct error e = {{0}};
-    struct script *s = script_load(file->name, bytes_of(file->text, file->size), &(struct script_options){0}, &e);
-    const struct scenario *k = s ? script_scenario(s) : NULL;
+    struct error e = {};
+    struct script *s = script_load(file->name, bytes_of(file->text, file->size), &(struct script_options){}, &e);
+    const struct scenario *k = s ? script_scenario(s) : nullptr;
     const char *name = file->name + strlen("scenarios/");
     json_t *row = json_pack("{s:s%, s:s, s:o, s:i, s:f}", "name", name, strcspn(name, "."), "path", file->name, "doc",
                             json_text(k ? k->doc : e.text), "nodes", k ? (int)(k->world.nodes - k->world.spares) : 0,
@@ -74,13 +74,13 @@ static json_t *protocol_settings_json(const struct protocol *p) {
 /* Takes ownership of `settings`. */
 static json_t *target_json(const char *name, const char *doc, const char *missing, json_t *settings) {
     return json_pack("{s:s, s:o, s:b, s:o, s:o}", "name", name, "doc", json_text(doc), "bundled",
-                     protocol_find(name) != NULL, "missing", json_text_or_null(missing), "settings", settings);
+                     protocol_find(name) != nullptr, "missing", json_text_or_null(missing), "settings", settings);
 }
 
 json_t *cli_shipped_targets(void) {
     json_t *rows = json_array();
     for (const struct embedded_file *file = embedded_files; file < embedded_files + embedded_files_count; file++) {
-        struct error e = {{0}};
+        struct error e = {};
         if (!embedded_is_in(file, "targets")) continue;
         const char *name = basename(file->name);
         const struct target *t = target_get(text_printf("%.*s", (int)strcspn(name, "."), name), &e);
@@ -95,7 +95,7 @@ int command_targets(struct cli *c) {
     json_t *rows = json_array(), *shipped = cli_shipped_targets();
     const struct protocol *p;
     for (size_t i = 0; (p = protocol_at(i)); i++)
-        json_array_append_new(rows, target_json(p->name, p->doc, NULL, protocol_settings_json(p)));
+        json_array_append_new(rows, target_json(p->name, p->doc, nullptr, protocol_settings_json(p)));
     json_array_extend(rows, shipped);
     json_decref(shipped);
     for (size_t i = json_array_size(rows); c->arguments_count && i-- > 0;)
@@ -115,8 +115,8 @@ static void add_target_keys(json_t *keys, const char *target, json_t *settings) 
 }
 
 static void add_scenario_keys(json_t *keys, const char *name, const struct embedded_file *file) {
-    struct script *s = script_load(file->name, bytes_of(file->text, file->size), NULL, NULL);
-    json_t *parameters = s ? json_loads(script_scenario(s)->options_json, 0, NULL) : NULL, *value;
+    struct script *s = script_load(file->name, bytes_of(file->text, file->size), nullptr, nullptr);
+    json_t *parameters = s ? json_loads(script_scenario(s)->options_json, 0, nullptr) : nullptr, *value;
     const char *key;
     json_object_foreach(parameters, key, value) {
         json_array_append_new(keys, json_pack("{s:s, s:s}", "name", key, "scenario", name));
@@ -144,8 +144,8 @@ json_t *cli_shipped_keys(void) {
 static json_t *model_options_json(const struct checker *model) {
     json_t *list = json_array();
     const struct model_option *o;
-    for (size_t i = 0; (o = checker_option(model, i)) != NULL; i++) {
-        struct buffer values = {0};
+    for (size_t i = 0; (o = checker_option(model, i)) != nullptr; i++) {
+        struct buffer values = {};
         option_print_values(o, &values);
         json_array_append_new(list, json_pack("{s:s, s:s, s:s%, s:s?}", "name", o->name, "doc", o->doc, "values",
                                               values.data, values.size, "default", o->fallback));
@@ -155,7 +155,7 @@ static json_t *model_options_json(const struct checker *model) {
 }
 
 static json_t *model_json(const struct checker *model) {
-    struct buffer example = {0};
+    struct buffer example = {};
     checker_print_example(model, &example);
     json_t *row = json_pack("{s:s, s:o, s:s, s:s, s:o, s:s%}", "name", model->name, "also", json_text(model->also),
                             "doc", model->doc, "operations", model->functions, "options", model_options_json(model),
@@ -170,7 +170,7 @@ static json_t *model_json(const struct checker *model) {
 
 static int describe_model(const struct cli *c, const char *name) {
     struct error e;
-    struct buffer text = {0};
+    struct buffer text = {};
     const struct checker *model = checker_find(name);
     if (!model && refuse_check_name(name, &e)) return cli_fail(EXIT_USAGE, c, &e);
     checker_describe(model, &text);
@@ -186,7 +186,7 @@ int command_models(struct cli *c) {
     const struct checker *all = checkers_all(&count);
     json_t *models = json_array();
     for (size_t i = 0; i < count; i++) json_array_append_new(models, model_json(&all[i]));
-    if (c->json) return cli_print(c, NULL, models);
+    if (c->json) return cli_print(c, nullptr, models);
     json_t *consistencies = json_array();
     for (size_t i = 0; consistency_name(i); i++)
         json_array_append_new(consistencies,
@@ -195,12 +195,12 @@ int command_models(struct cli *c) {
 }
 
 int command_moments(struct cli *c) {
-    const char *name = c->arguments_count ? c->arguments[0] : protocol_at(0)->name, *texts[MOMENTS_MAX] = {0};
+    const char *name = c->arguments_count ? c->arguments[0] : protocol_at(0)->name, *texts[MOMENTS_MAX] = {};
     struct error e;
     struct source source; /* the values are those that a hunt accepts */
     if (cli_source_load(&source, "anything", &e)) return cli_fail(EXIT_INTERNAL, c, &e);
     struct run_options o = cli_source_options(&source, c, name);
-    const struct target *t = o.sets_count && scenario_check(&o, NULL, &e) ? NULL : target_load(o.target, &e);
+    const struct target *t = o.sets_count && scenario_check(&o, nullptr, &e) ? nullptr : target_load(o.target, &e);
     scenario_source_free(&source);
     if (!t) return cli_usage(c, "%s", e.text);
     json_t *array = json_array();

@@ -36,12 +36,12 @@ static json_t *hunt_mutant(const struct cli *c, const struct mutant *m, bool wit
     struct run_request request = cli_request(c);
     request.options.mutant = m->id;
     request.options.invariants = with_invariants;
-    if (cli_source_load(&source, m->scenario, e)) return NULL;
+    if (cli_source_load(&source, m->scenario, e)) return nullptr;
     struct run_options o = source_options(&source, &request);
     o.seed = 1;
     int failed = cli_find_failure(c, &o, cli_number(c, OPTION_FOR, HUNT_DEFAULT_NS), &f, e);
     scenario_source_free(&source);
-    if (failed) return NULL;
+    if (failed) return nullptr;
     return json_pack("{s:o, s:I, s:f, s:o, s:o}", "seed",
                      f.caught ? json_integer((json_int_t)(1 + f.first.index)) : json_null(), "seeds_run",
                      (json_int_t)f.seeds_run, "wall_seconds", f.wall_seconds, "by", json_text_or_null(f.by), "why",
@@ -122,17 +122,17 @@ static bool must_leave_out(const struct mutant *m) {
     if (target_for_mutant(target_of(protocol_of_mutant(m->id)->name), m->id)->runs_in_process) return false;
     const char *why = kernel_check_cpu(&e) || namespaces_enter(&e) ? e.text : filesystem_unavailable();
     if (why) fprintf(stderr, "harrow mutants: %s is left out: %s\n", m->id, why);
-    return why != NULL;
+    return why != nullptr;
 }
 
 /* Adds a row for each selected mutant. Returns EXIT_VALID if every bug was found at least once. */
 static int hunt_each_mutant(const struct cli *c, json_t *rows) {
-    struct error e = {{0}};
+    struct error e = {};
     int status = EXIT_VALID;
     const struct mutant *m;
     for (size_t i = 0; (m = mutant_at(i)) && !interrupt_count; i++) {
         if (!cli_names_mutant(c, 0, m) || must_leave_out(m)) continue;
-        json_t *with = hunt_mutant(c, m, true, &e), *without = with ? hunt_mutant(c, m, false, &e) : NULL;
+        json_t *with = hunt_mutant(c, m, true, &e), *without = with ? hunt_mutant(c, m, false, &e) : nullptr;
         json_t *row = mutant_json(m);
         json_object_set_new(row, "with_invariants", with);
         json_object_set_new(row, "without_invariants", without);
@@ -150,7 +150,7 @@ static int hunt_each_mutant(const struct cli *c, json_t *rows) {
 static int hunt_mutants(const struct cli *c) {
     char machine[256], date[16];
     cli_machine(machine, sizeof machine);
-    strftime(date, sizeof date, "%Y-%m-%d", gmtime(&(time_t){time(NULL)}));
+    strftime(date, sizeof date, "%Y-%m-%d", gmtime(&(time_t){time(nullptr)}));
     json_t *root = json_pack("{s:s, s:o, s:s, s:i, s:f, s:b, s:[]}", "date", date, "machine", json_text(machine),
                              "version", HARROW_VERSION, "jobs", cli_jobs(c), "seconds_each",
                              (double)cli_number(c, OPTION_FOR, HUNT_DEFAULT_NS) / 1e9, "interrupted", false, "mutants");
@@ -164,7 +164,7 @@ static int hunt_mutants(const struct cli *c) {
 }
 
 int command_mutants(struct cli *c) {
-    struct error e = {{0}};
+    struct error e = {};
     if (cli_check_mutants(c, 0, &e)) return cli_fail(EXIT_USAGE, c, &e);
     if (c->given[OPTION_MARKDOWN] && c->json) return cli_usage(c, "--markdown and --json cannot be combined");
     if (c->given[OPTION_FOR] && !c->given[OPTION_HUNT])

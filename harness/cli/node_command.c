@@ -26,7 +26,7 @@ static int parse_log_level(const char *text, uint64_t *out) { /* sets *out to an
 const struct option_row node_options[] = {
 #define OPTION(name, ...) [NODE_##name] = {__VA_ARGS__},
 #include "harness/cli/node.def"
-    [NODE_OPTIONS] = {0},
+    [NODE_OPTIONS] = {},
 };
 
 /* These convert the number of an option to the type of its member, for each unit in settings.def. */
@@ -40,7 +40,7 @@ static bool is_socket(int fd) {
 }
 
 int command_node(struct cli *c) {
-    struct error e = {{0}};
+    struct error e = {};
     if (!c->given[NODE_ID] || !c->given[NODE_PEERS] == !c->given[NODE_LISTEN] || !c->given[NODE_DATA])
         return cli_usage(c, "harrow node needs --id N, --data DIR, and either --peers HOST:PORT,... to found a cluster "
                             "or --listen HOST:PORT to join one; see `harrow help node`");
@@ -53,7 +53,7 @@ int command_node(struct cli *c) {
         .metrics_port = (uint16_t)c->number[NODE_METRICS],
         .data = c->given[NODE_DATA],
         .cluster = cli_text(c, NODE_CLUSTER, NODE_CLUSTER_DEFAULT),
-        .as_learner = c->given[NODE_LEARNER] != NULL,
+        .as_learner = c->given[NODE_LEARNER] != nullptr,
         .incarnation = (uint32_t)c->number[NODE_INCARNATION],
 #define NODE_OPTION(name, member, unit, standard, ...) .member = FROM_##unit(cli_number(c, NODE_##name, standard)),
 #include "harness/worlds/settings.def"

@@ -33,19 +33,19 @@ static int refuse_real_time(struct cli *c, struct replay *r) {
                            r->info.run);
     bool recordable = target_of(o->target->spec)->transparent;
     o->output.record = recordable;
-    char *again = run_replay_command(o), *simulated = NULL;
+    char *again = run_replay_command(o), *simulated = nullptr;
     fprintf(stderr, "run the scenario with the same faults again%s:\n  %s\n",
             recordable ? ", and record its nodes" : "", again);
     if (recordable) {
         o->world = WORLD_SIM;
         o->output.record = o->output.pcap = false;
-        o->hosts = (struct hosts_options){0};
+        o->hosts = (struct hosts_options){};
         simulated = run_replay_command(o);
         fprintf(stderr, "run the scenario on simulated nodes, where every run can be replayed:\n  %s\n", simulated);
     }
     char *pattern = xformat("%s/n*/recording-*", r->folder);
-    glob_t found = {0};
-    if (glob(pattern, 0, NULL, &found) == 0) {
+    glob_t found = {};
+    if (glob(pattern, 0, nullptr, &found) == 0) {
         fprintf(stderr, "replay a single node from its recording:\n");
         for (size_t i = 0; i < found.gl_pathc; i++) fprintf(stderr, "  harrow replay --node %s\n", found.gl_pathv[i]);
     }
@@ -57,7 +57,7 @@ static int refuse_real_time(struct cli *c, struct replay *r) {
 }
 
 static int repeat_simulated(struct cli *c, struct replay *r, repeat_function *repeat) {
-    struct error e = {{0}};
+    struct error e = {};
     print_other_build(cli_out(c), &r->info);
     if (c->given[OPTION_CAUSE] && replay_choose_cause(r, c->given[OPTION_CAUSE], &e))
         return cli_fail(EXIT_USAGE, c, &e);
@@ -69,7 +69,7 @@ static int repeat_simulated(struct cli *c, struct replay *r, repeat_function *re
 }
 
 static int with_stored_run(struct cli *c, repeat_function *repeat, repeat_function *in_real_time) {
-    struct error e = {{0}};
+    struct error e = {};
     struct replay r;
     int status = replay_open(&r, cli_rundb_path(c), c->arguments[0], &e) ? cli_fail(EXIT_USAGE, c, &e)
                  : world_is_real_time(r.options.world)                   ? in_real_time(c, &r)
@@ -136,8 +136,8 @@ static int write_spans(const struct cli *c, const struct spans *s, uint32_t opti
 /* Returns the command's exit status, which is `status` if all goes well. */
 static int export_spans(const struct cli *c, const struct replay *r, const struct history *h, const struct graph *g,
                         int status) {
-    struct error e = {{0}};
-    struct spans s = {0};
+    struct error e = {};
+    struct spans s = {};
     if (!interrupt_count) spans_collect(&s, &r->info, h, g);
     int failed = write_spans(c, &s, OPTION_PERFETTO, &e) || write_spans(c, &s, OPTION_OTLP, &e);
     spans_free(&s);
@@ -149,7 +149,7 @@ static int export_spans(const struct cli *c, const struct replay *r, const struc
 /* A run in real time cannot be repeated, but what it has recorded can be exported as spans. */
 static int export_real_time(struct cli *c, struct replay *r) {
     if (!wants_spans(c) || wants_pcap(c) || c->given[OPTION_TRACE]) return refuse_real_time(c, r);
-    struct error e = {{0}};
+    struct error e = {};
     struct history *h = history_new();
     struct graph *empty = graph_new(0, UINT64_MAX);
     catch_interrupts();
@@ -175,8 +175,8 @@ static int run_and_print(const struct cli *c, struct replay *r, struct runner *r
                          struct run_result *result, struct error *e) {
     FILE *out = cli_out(c);
     const char *wanted = c->given[OPTION_TRACE];
-    const char *instead = access(r->folder, W_OK) == 0 ? NULL : wanted;
-    FILE *copy = wanted && !instead ? fopen(wanted, "we") : NULL;
+    const char *instead = access(r->folder, W_OK) == 0 ? nullptr : wanted;
+    FILE *copy = wanted && !instead ? fopen(wanted, "we") : nullptr;
     if (wanted && !instead && !copy) {
         error_set(e, "cannot write the trace %s: %s", wanted, strerror(errno));
         return EXIT_USAGE;
@@ -186,7 +186,7 @@ static int run_and_print(const struct cli *c, struct replay *r, struct runner *r
     int status = replay_run(r, runner, g, instead, result, e);
     struct error why;
     bool written = r->traced.outcome == TRACE_WRITTEN;
-    if (copy && !written) (void)result_close(copy, wanted, false, NULL);
+    if (copy && !written) (void)result_close(copy, wanted, false, nullptr);
     if (copy && written && copy_trace(r->trace, copy, wanted, &why)) {
         cli_fail(EXIT_USAGE, c, &why);
         written = false;
@@ -203,13 +203,13 @@ static int run_and_print(const struct cli *c, struct replay *r, struct runner *r
 }
 
 static int replay_to_end(struct cli *c, struct replay *r) {
-    print_followed_cause(c, r->checks, r->checks_count, r->options.cause, NULL);
-    struct error e = {{0}};
+    print_followed_cause(c, r->checks, r->checks_count, r->options.cause, nullptr);
+    struct error e = {};
     if (check_otlp(c, &e)) return cli_fail(EXIT_USAGE, c, &e);
     struct run_options *o = &r->options;
-    struct run_result result = {0};
+    struct run_result result = {};
     struct runner *runner = runner_new();
-    struct graph *g = wants_spans(c) ? graph_new(0, UINT64_MAX) : NULL;
+    struct graph *g = wants_spans(c) ? graph_new(0, UINT64_MAX) : nullptr;
     o->observers.interrupts = g ? &interrupt_at_once : &interrupt_count;
     if (!o->target->runs_in_process) o->output.disks_folder = r->folder;
     o->keep_disks = c->given[OPTION_KEEP_DISKS];
@@ -226,7 +226,7 @@ static int replay_to_end(struct cli *c, struct replay *r) {
         const struct history *h = runner_history(runner);
         bool differs = !interrupt_count && replay_differs(cli_out(c), r, &result, h);
         status = differs ? EXIT_INTERNAL : verdict_status(result.verdict);
-        if (c->json) print_result_json(&result, o, NULL);
+        if (c->json) print_result_json(&result, o, nullptr);
         /* The trace is closed last. If it has no room, neither have the captures and the disks beside it. */
         bool has_room = r->traced.outcome != TRACE_FAILED;
         if (wants_pcap(c) && has_room) fprintf(cli_out(c), "pcap     %s/*.pcap\n", r->folder);
@@ -240,7 +240,7 @@ static int replay_to_end(struct cli *c, struct replay *r) {
 }
 
 static const char *after_prefix(const char *text, const char *prefix) {
-    return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
+    return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : nullptr;
 }
 
 static int parse_until(const char *text, struct until *m, struct error *e) {
@@ -302,9 +302,9 @@ static int read_debug_options(const struct cli *c, struct debug_options *s, cons
 }
 
 static int replay_to_stop(struct cli *c, struct replay *r) {
-    print_followed_cause(c, r->checks, r->checks_count, r->options.cause, NULL);
-    struct error e = {{0}};
-    struct debug_options how = {0};
+    print_followed_cause(c, r->checks, r->checks_count, r->options.cause, nullptr);
+    struct error e = {};
+    struct debug_options how = {};
     r->options.observers.interrupts = &interrupt_count;
     int status = read_debug_options(c, &how, &r->options, &e) ? -1 : replay_debug(r, &how, &e);
     fflush(stdout);
@@ -317,7 +317,7 @@ static int map_file(const char *path, struct bytes *out, struct error *e) {
     if (fd < 0) return error_set(e, "cannot read the recording %s: %s", path, strerror(errno));
     void *at = MAP_FAILED;
     if (fstat(fd, &s) == 0 && S_ISREG(s.st_mode) && s.st_size > 0)
-        at = mmap(NULL, (size_t)s.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
+        at = mmap(nullptr, (size_t)s.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
     close(fd);
     if (at == MAP_FAILED)
         return error_set(e, "%s is not a recording of a node: it is empty or not a regular file", path);
@@ -379,11 +379,11 @@ static void print_recording_json(const struct cli *c, const struct replay_report
 /* If another build of harrow made the recording, prints that build and returns true. A recording does not name its
  * build, so this looks up the run in whose folder (DIR/RUN/NODE/) the recording lies. */
 static bool report_other_build(FILE *out, const char *recording) {
-    char *path = realpath(recording, NULL), *run = NULL;
+    char *path = realpath(recording, nullptr), *run = nullptr;
     for (int i = 0; path && i < 3 && (run = strrchr(path, '/')); i++) *run++ = 0;
     struct error ignored;
-    struct run_info info = {0};
-    struct rundb *s = run && *path ? rundb_open(path, true, &ignored) : NULL;
+    struct run_info info = {};
+    struct rundb *s = run && *path ? rundb_open(path, true, &ignored) : nullptr;
     bool other = s && rundb_find(s, run, &info, &ignored) == 0 && !run_is_of_this_build(&info);
     if (other) print_other_build(out, &info);
     run_info_free(&info);
@@ -393,7 +393,7 @@ static bool report_other_build(FILE *out, const char *recording) {
 }
 
 static int replay_node(struct cli *c) {
-    struct error e = {{0}};
+    struct error e = {};
     struct bytes file;
     struct replay_report report;
     const char *path = c->given[OPTION_TRACE];
@@ -401,11 +401,11 @@ static int replay_node(struct cli *c) {
     if (c->given[OPTION_TARGET] || c->given[OPTION_CAUSE])
         return cli_usage(c, "--target and --cause are for a stored run, and not for the recording of --node");
     if (map_file(c->given[OPTION_NODE], &file, &e)) return cli_fail(EXIT_USAGE, c, &e);
-    FILE *trace = path ? fopen(path, "w") : NULL;
+    FILE *trace = path ? fopen(path, "w") : nullptr;
     int status = EXIT_USAGE;
     if (path && !trace) {
         cli_usage(c, "cannot write the trace %s: %s", path, strerror(errno));
-    } else if (recording_replay(file, trace ? write_trace_line : NULL, trace, &report, &e)) {
+    } else if (recording_replay(file, trace ? write_trace_line : nullptr, trace, &report, &e)) {
         cli_fail(status, c, &e);
     } else {
         print_recording(cli_out(c), &report);

@@ -32,7 +32,7 @@ static int run_repeatedly(struct cli *c, const struct run_options *o, struct run
                           struct repeats *repeats, struct error *e) {
     struct runner *runner = runner_new();
     char *written = xformat("%s/trace-%lx.txt", cli_rundb_path(c), cli_random_seed()); /* our pid is not unique */
-    int status = run_traced(runner, o, written, &(struct traced){0}, result, e);
+    int status = run_traced(runner, o, written, &(struct traced){}, result, e);
     char *folder = xformat("%s/%s", cli_rundb_path(c), result->run_id), *path = xformat("%s/" TRACE_FILE, folder);
     runner_free(runner);
     bool stood_still = status == 0 && findings_first(result->findings, FINDING_STANDSTILL); /* so would each run */
@@ -47,7 +47,7 @@ static int run_repeatedly(struct cli *c, const struct run_options *o, struct run
 
 static void print_next_command(const struct cli *c, const struct run_result *r) {
     if (r->verdict != VERDICT_INVALID || !*r->run_id || c->quiet || !cli_cuts_results(c)) return;
-    struct buffer command = {0};
+    struct buffer command = {};
     buffer_printf(&command, "harrow explain %s", r->run_id);
     if (c->given[OPTION_OUT]) run_add_option(&command, "--out", c->given[OPTION_OUT]);
     fprintf(cli_out(c), "next     %.*s  # finds the cause\n", (int)command.size, (const char *)command.data);
@@ -55,7 +55,7 @@ static void print_next_command(const struct cli *c, const struct run_result *r) 
 }
 
 static int run_and_print(struct cli *c, struct run_options *o) {
-    struct error e = {{0}};
+    struct error e = {};
     FILE *out = cli_out(c);
     o->progress = show_progress;
     o->progress_ctx = c;
@@ -63,7 +63,7 @@ static int run_and_print(struct cli *c, struct run_options *o) {
     progress_show("preparing and starting the nodes");
     catch_interrupts();
     struct run_result result;
-    struct repeats repeats = {0};
+    struct repeats repeats = {};
     bool repeated = c->given[OPTION_REPEAT];
     int status = repeated ? run_repeatedly(c, o, &result, &repeats, &e) : run_once(o, &result, &e);
     if (status == EXIT_USAGE && interrupt_count) status = EXIT_UNKNOWN; /* the run could not begin */
@@ -84,7 +84,7 @@ static int run_and_print(struct cli *c, struct run_options *o) {
     if (status == EXIT_VALID && unfinished) status = EXIT_UNKNOWN;
     if (status == EXIT_VALID && o->report && !*result.report_path && !interrupt_count) status = EXIT_USAGE;
     if (repeats.first_hash != repeats.last_hash) status = EXIT_INTERNAL;
-    if (c->json) print_result_json(&result, o, repeated ? &repeats : NULL);
+    if (c->json) print_result_json(&result, o, repeated ? &repeats : nullptr);
     free(repeats.difference);
     run_result_free(&result);
     return status;
@@ -100,7 +100,7 @@ static void return_large_blocks(void) {
 
 int command_run(struct cli *c) {
     return_large_blocks();
-    struct error e = {{0}};
+    struct error e = {};
     struct source source;
     if (cli_source_load(&source, c->arguments[0], &e)) return cli_fail(EXIT_USAGE, c, &e);
     struct run_request request = cli_request(c);
@@ -116,7 +116,7 @@ int command_run(struct cli *c) {
     fflush(out);
     int status;
     /* Load the scenario first, so that a mistake in it creates no run database. */
-    if (scenario_check(&o, NULL, &e) || prepare_process(&o, &e) || !(o.rundb = cli_open_rundb(c, false, &e))) {
+    if (scenario_check(&o, nullptr, &e) || prepare_process(&o, &e) || !(o.rundb = cli_open_rundb(c, false, &e))) {
         status = cli_fail(EXIT_USAGE, c, &e);
     } else {
         o.report = !c->given[OPTION_NO_REPORT];

@@ -83,7 +83,7 @@ static json_t *command_words(const struct cli *c) {
     for (int option = 0; option < OPTIONS_COUNT; option++) {
         const char *value = c->given[option];
         for (size_t i = 0; i < sizeof left_out / sizeof *left_out; i++)
-            if (left_out[i] == option) value = NULL;
+            if (left_out[i] == option) value = nullptr;
         if (value) add_word(words, xformat("--%s%s%s", rows[option].name, rows[option].value ? "=" : "", value));
     }
     for (size_t i = 0; i < c->sets_count; i++)
@@ -95,8 +95,8 @@ static json_t *command_words(const struct cli *c) {
 }
 
 int cli_run_shard(struct cli *c, command_function *run) {
-    struct error e = {{0}};
-    struct shard s = {0};
+    struct error e = {};
+    struct shard s = {};
     if (!c->given[OPTION_SHARD]) return run(c);
     if (parse_shard(&s, c->given[OPTION_SHARD], &e)) return cli_fail(EXIT_USAGE, c, &e);
     if (c->given[OPTION_BASELINE]) return cli_usage(c, "--baseline needs all seeds of a test; remove it or --shard");
@@ -105,8 +105,8 @@ int cli_run_shard(struct cli *c, command_function *run) {
     c->given[OPTION_OUT] = s.folder = xformat("%s/shard-%lu-of-%lu", cli_rundb_path(c), s.number, s.count);
     c->shard = &s;
     int status = run(c);
-    c->shard = NULL;
-    c->given[OPTION_OUT] = NULL;
+    c->shard = nullptr;
+    c->given[OPTION_OUT] = nullptr;
     shard_close(&s);
     return status;
 }
@@ -139,7 +139,7 @@ static int parse_job(struct cli *job, struct arena *memory, struct merge *m, con
         job->number[i] = c->number[i];
     }
     job->given[OPTION_OUT] = cli_rundb_path(c);
-    job->given[OPTION_SHARD] = job->given[OPTION_BASELINE] = NULL;
+    job->given[OPTION_SHARD] = job->given[OPTION_BASELINE] = nullptr;
     job->json = c->json;
     job->quiet = c->quiet;
     job->verbose = c->verbose;
@@ -154,10 +154,10 @@ static int check_outputs(const struct cli *c, struct error *e) {
 }
 
 int command_merge(struct cli *c) {
-    struct error e = {{0}};
-    struct merge m = {0};
-    struct cli job = {0};
-    struct arena memory = {0};
+    struct error e = {};
+    struct merge m = {};
+    struct cli job = {};
+    struct arena memory = {};
     int status;
     if (merge_find(&m, c->arguments, c->arguments_count, &e) || parse_job(&job, &memory, &m, c, &e) ||
         check_outputs(c, &e) || merge_stores(&m, cli_rundb_path(c), &e)) {

@@ -51,7 +51,7 @@ static void add_causes(const struct stored_run *r, json_t *root) {
     struct cause *all;
     json_t *ids = json_array();
     for (size_t i = 0, count = causes_of_checks(r->checks, r->rows_count, &all); i < count; i++) {
-        json_array_append_new(ids, json_text_or_null(cause_title(all[i].text) ? all[i].text : NULL));
+        json_array_append_new(ids, json_text_or_null(cause_title(all[i].text) ? all[i].text : nullptr));
     }
     json_object_set_new(root, "cause_ids", ids);
     free(all);
@@ -70,7 +70,7 @@ static void print_causes(const struct stored_run *r) {
 }
 
 static void print_operation_table(const struct stored_run *r) {
-    struct buffer table = {0};
+    struct buffer table = {};
     report_operation_table(&(struct report_input){&r->info, r->history, .main_ns = run_info_main_ns(&r->info)}, &table);
     print_fitted(stdout, "\n%s", (const char *)table.data);
     buffer_free(&table);
@@ -102,7 +102,7 @@ static void print_ops(const struct history *h, uint32_t shown) {
     if (count == 0) return;
     uint32_t *ops = xmalloc(count * sizeof *ops);
     for (uint32_t i = 0; i < count; i++) ops[i] = first + i;
-    struct buffer text = {0};
+    struct buffer text = {};
     check_print_ops(h, ops, count, &text);
     printf("\n%s %u of %u operation%s\n%.*s", first ? "the last" : "all", count, h->count, plural(h->count),
            (int)text.size, text.data ? (const char *)text.data : "");
@@ -154,14 +154,14 @@ static void show_text(struct cli *c, const struct stored_run *r) {
     findings_print(stdout, findings);
     json_decref(lost_files);
     json_decref(findings);
-    struct buffer plot = {0};
+    struct buffer plot = {};
     report_terminal_plot(r->history, run_info_main_ns(&r->info), &plot);
     printf("\n%.*s", (int)plot.size, plot.data ? (const char *)plot.data : "");
     buffer_free(&plot);
     print_ops(r->history, (uint32_t)cli_number(c, OPTION_OPS, c->verbose ? OPS_SHOWN_DEFAULT : 0));
     if (!c->verbose) puts("more      --verbose adds the checks, the faults and the last operations");
     struct run_options o;
-    struct stored_options *stored = run_options_of(&r->info, &o, NULL);
+    struct stored_options *stored = run_options_of(&r->info, &o, nullptr);
     if (!stored) return;
     char *replay = run_replay_command(&o);
     printf("replay    %s\n", replay);
@@ -185,8 +185,8 @@ static void show_json(const struct cli *c, const struct stored_run *r) {
 }
 
 int command_show(struct cli *c) {
-    struct error e = {{0}};
-    struct stored_run r = {0};
+    struct error e = {};
+    struct stored_run r = {};
     int status = EXIT_VALID;
     if (load_run(c, 0, true, &r, &e))
         status = cli_fail(EXIT_USAGE, c, &e);
@@ -216,8 +216,8 @@ static int parse_span(const char *text, const struct run_info *info, struct span
 /* Returns the summary of the baseline that a suite has compared the run with, or NULL. */
 static json_t *baseline_of(const struct stored_run *r) {
     char folder[4000];
-    if (rundb_run_folder(r->rundb, r->info.run, folder, sizeof folder, NULL)) return NULL;
-    return json_load_file(text_printf("%s/" BASELINE_SUMMARY_FILE, folder), 0, NULL);
+    if (rundb_run_folder(r->rundb, r->info.run, folder, sizeof folder, nullptr)) return nullptr;
+    return json_load_file(text_printf("%s/" BASELINE_SUMMARY_FILE, folder), 0, nullptr);
 }
 
 /* A baseline of an earlier release omits the metrics that have no value. */
@@ -231,7 +231,7 @@ static void add_missing_figures(json_t *baseline, const json_t *summary) {
 /* The runs of a report share one threshold. Beside a baseline it is the baseline's, since a slower run has a higher
  * default. */
 static struct threshold shared_threshold(const struct cli *c, const struct stored_run *runs) {
-    struct threshold shared = {0};
+    struct threshold shared = {};
     for (size_t i = 0; i < c->arguments_count; i++) {
         struct report_input in = input_of(&runs[i]);
         json_t *baseline = baseline_of(&runs[i]);
@@ -263,10 +263,10 @@ static json_t *latency_summaries(const struct cli *c, const struct stored_run *r
 /* Returns what a latency report says about a run besides its figures. */
 static json_t *origin_of(const struct stored_run *r) {
     struct run_options o;
-    struct stored_options *stored = run_options_of(&r->info, &o, NULL);
-    char *settings = stored ? run_settings(&o) : NULL;
+    struct stored_options *stored = run_options_of(&r->info, &o, nullptr);
+    char *settings = stored ? run_settings(&o) : nullptr;
     json_t *origin = json_pack("{s:o, s:o*, s:o*}", "settings", json_text(settings), "replay",
-                               stored ? replay_command_json(&o, o.seed) : NULL, "baseline", baseline_of(r));
+                               stored ? replay_command_json(&o, o.seed) : nullptr, "baseline", baseline_of(r));
     stored_options_free(stored);
     free(settings);
     return origin;
@@ -276,7 +276,7 @@ static json_t *origin_of(const struct stored_run *r) {
 static int write_latency_report(const struct cli *c, const struct stored_run *runs, const struct report_input *in,
                                 struct error *warning, struct error *e) {
     json_t *origins = json_array();
-    struct buffer command = {0};
+    struct buffer command = {};
     buffer_printf(&command, "harrow report");
     for (size_t i = 0; i < c->arguments_count; i++) {
         json_array_append_new(origins, origin_of(&runs[i]));
@@ -299,7 +299,7 @@ static int write_extra_report(const struct cli *c, const struct stored_run *runs
     char folder[4000], *name = span.end_ns ? xformat("%s/span-%s", runs->info.run, c->given[OPTION_SPAN])
                                            : xformat("%s/latency", runs->info.run);
     struct report_input in[ARGUMENTS_MAX];
-    struct threshold threshold = span.end_ns ? (struct threshold){0} : shared_threshold(c, runs);
+    struct threshold threshold = span.end_ns ? (struct threshold){} : shared_threshold(c, runs);
     for (size_t i = 0; i < c->arguments_count; i++) {
         in[i] = input_of(&runs[i]);
         in[i].folder = folder;
@@ -316,8 +316,8 @@ static int write_extra_report(const struct cli *c, const struct stored_run *runs
 }
 
 int command_report(struct cli *c) {
-    struct error e = {{0}}, warning = {{0}};
-    struct span span = {0};
+    struct error e = {}, warning = {};
+    struct span span = {};
     char path[4096];
     bool latency = c->given[OPTION_LATENCY];
     int status = EXIT_VALID, failed = 0;
@@ -334,7 +334,7 @@ int command_report(struct cli *c) {
                                                          sizeof path, &warning, &e)) {
         status = cli_write_failed(status, c, &e);
     } else {
-        json_t *latencies = latency && c->json ? latency_summaries(c, r) : NULL;
+        json_t *latencies = latency && c->json ? latency_summaries(c, r) : nullptr;
         if (*warning.text) fprintf(cli_out(c), "note     %s\n", warning.text);
         fprintf(cli_out(c), "report   %s\n", path);
         cli_print_json(

@@ -48,8 +48,8 @@ bool cli_disk_is_full(const struct cli *c) {
 
 json_t *cli_run_json(const struct run_info *r) {
     struct run_options options;
-    struct stored_options *stored = run_options_of(r, &options, NULL);
-    char *settings = stored ? run_settings(&options) : NULL, *build = run_build(r);
+    struct stored_options *stored = run_options_of(r, &options, nullptr);
+    char *settings = stored ? run_settings(&options) : nullptr, *build = run_build(r);
     stored_options_free(stored);
     json_t *o = json_object();
     json_object_set_new(o, "run", json_text(r->run));
@@ -129,10 +129,10 @@ static bool fits_target_and_sets(const struct cli *c, const struct run_info *r) 
     if (!c->sets_count && fits_filter(c, OPTION_TARGET, r->target)) return true;
     if (target && !bytes_equal(name_of(target), name_of(r->target))) return false;
 
-    struct run_options o = {0};
-    struct stored_options *stored = run_options_of(r, &o, NULL);
+    struct run_options o = {};
+    struct stored_options *stored = run_options_of(r, &o, nullptr);
     json_t *wanted = values_of(target ? target : "", c->sets, c->sets_count);
-    json_t *given = values_of(r->target, o.sets, stored ? o.sets_count : 0), *own = values_of(r->target, NULL, 0);
+    json_t *given = values_of(r->target, o.sets, stored ? o.sets_count : 0), *own = values_of(r->target, nullptr, 0);
     bool fits = has_all(given, wanted) && (!target || has_all(wanted, own));
     json_decref(wanted);
     json_decref(given);
@@ -142,8 +142,8 @@ static bool fits_target_and_sets(const struct cli *c, const struct run_info *r) 
 }
 
 static bool is_older_than(const struct run_info *r, uint64_t age_s) {
-    struct tm started = {0};
-    return strptime(r->started_at, "%FT%TZ", &started) && timegm(&started) + (time_t)age_s < time(NULL);
+    struct tm started = {};
+    return strptime(r->started_at, "%FT%TZ", &started) && timegm(&started) + (time_t)age_s < time(nullptr);
 }
 
 /* Moves the selected runs to the front, and returns their number. --keep counts only runs that match the filters. */
@@ -212,7 +212,7 @@ void cli_warn_if_rundb_large(const struct cli *c) {
     if (given && parse_size(given, &limit))
         fprintf(stderr, "note     HARROW_STORE_LIMIT must be a size such as 20G, not \"%s\"\n", given);
     if (bytes <= limit) return;
-    struct buffer option = {0};
+    struct buffer option = {};
     run_add_option(&option, "--out", cli_rundb_path(c));
     fprintf(stderr, "note     the stored runs have grown to %.0f MB; to make room: harrow runs prune --keep 50%s\n",
             (double)bytes / 1e6, (char *)option.data);
@@ -220,8 +220,8 @@ void cli_warn_if_rundb_large(const struct cli *c) {
 }
 
 int command_runs(struct cli *c) {
-    struct error e = {{0}};
-    struct run_info *runs = NULL;
+    struct error e = {};
+    struct run_info *runs = nullptr;
     size_t count = 0;
     bool pruning = c->arguments_count;
     if (pruning && strcmp(c->arguments[0], "prune") != 0)
@@ -246,15 +246,15 @@ int command_runs(struct cli *c) {
 
 static FILE *open_journal(const struct cli *c, const char *mode) {
     char *path = xformat("%s/journal.jsonl", cli_rundb_path(c));
-    FILE *journal = folder_has(cli_rundb_path(c), "harrow.db") ? fopen(path, mode) : NULL;
+    FILE *journal = folder_has(cli_rundb_path(c), "harrow.db") ? fopen(path, mode) : nullptr;
     free(path);
     return journal;
 }
 
 void cli_log_result(const struct cli *c, const char *file, const struct run_options *o, json_t *row) {
     static char job[48]; /* the same for all results of this command */
-    char started[32], *settings = o ? run_settings(o) : NULL;
-    time_t now = time(NULL), start = now - (time_t)json_number_at(row, "wall_seconds");
+    char started[32], *settings = o ? run_settings(o) : nullptr;
+    time_t now = time(nullptr), start = now - (time_t)json_number_at(row, "wall_seconds");
     if (!*job) sprintf(job + strftime(job, sizeof job, "%FT%TZ", gmtime(&now)), " %d", getpid());
     json_object_set_new(row, "job", json_string(job));
     strftime(started, sizeof started, "%FT%TZ", gmtime(&start));
@@ -281,9 +281,9 @@ void cli_log_result(const struct cli *c, const char *file, const struct run_opti
 static json_t *read_journal(const struct cli *c) {
     json_t *rows = json_array();
     FILE *journal = open_journal(c, "r");
-    char *line = NULL;
+    char *line = nullptr;
     for (size_t size = 0; journal && getline(&line, &size, journal) > 0;)
-        json_array_append_new(rows, json_loads(line, 0, NULL));
+        json_array_append_new(rows, json_loads(line, 0, nullptr));
     if (journal) fclose(journal);
     free(line);
     return rows;
@@ -304,8 +304,8 @@ static json_t *verdicts_of_linked_runs(const json_t *rows) {
 static json_t *measure_stored_run(struct rundb *s, const struct run_info *info) {
     struct history *h = history_new();
     struct measured m;
-    json_t *figures = rundb_load(s, info->run, h, &(struct error){""}) ? NULL : json_object();
-    struct arena memory = {0};
+    json_t *figures = rundb_load(s, info->run, h, &(struct error){""}) ? nullptr : json_object();
+    struct arena memory = {};
     struct measure_input in = measure_input_of(h, run_info_main_ns(info), info->options_json, &memory);
     if (figures) measure_run(&in, &m);
     arena_free(&memory);
@@ -321,16 +321,17 @@ static json_t *measure_stored_run(struct rundb *s, const struct run_info *info) 
 /* Returns the key figures of a valid run, and caches them in its folder. Returns NULL for other runs. */
 static json_t *stored_figures(struct rundb *s, const struct run_info *info) {
     char folder[4096];
-    if (strcmp(info->verdict, "valid") != 0 || rundb_run_folder(s, info->run, folder, sizeof folder, NULL)) return NULL;
+    if (strcmp(info->verdict, "valid") != 0 || rundb_run_folder(s, info->run, folder, sizeof folder, nullptr))
+        return nullptr;
     char *path = xformat("%s/figures-%d.json", folder, FIGURES_MODEL);
-    json_t *figures = json_load_file(path, 0, NULL);
-    if (!figures && (figures = measure_stored_run(s, info))) (void)result_write_json(path, figures, NULL);
+    json_t *figures = json_load_file(path, 0, nullptr);
+    if (!figures && (figures = measure_stored_run(s, info))) (void)result_write_json(path, figures, nullptr);
     free(path);
     return figures;
 }
 
 int cli_write_index(const struct cli *c, struct error *e) {
-    struct run_info *runs = NULL;
+    struct run_info *runs = nullptr;
     size_t count = 0;
     struct rundb *s = cli_open_rundb(c, true, e);
     int failed = !s || rundb_list(s, &runs, &count, e);
@@ -344,7 +345,7 @@ int cli_write_index(const struct cli *c, struct error *e) {
             json_array_append_new(rows, row);
         }
         json_t *store = json_pack("{s:o, s:o}", "folder", result_text(cli_rundb_path(c)), "results", rows);
-        failed = render_file("index.write", store, text_printf("%s/index.html", cli_rundb_path(c)), NULL, e);
+        failed = render_file("index.write", store, text_printf("%s/index.html", cli_rundb_path(c)), nullptr, e);
         json_decref(linked);
         json_decref(store);
         run_infos_free(runs, count);
@@ -355,6 +356,6 @@ int cli_write_index(const struct cli *c, struct error *e) {
 }
 
 int command_index(struct cli *c) {
-    struct error e = {{0}};
+    struct error e = {};
     return cli_write_index(c, &e) ? cli_fail(EXIT_USAGE, c, &e) : EXIT_VALID;
 }

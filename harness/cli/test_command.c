@@ -71,7 +71,7 @@ static json_t *first_of_each_kind(const json_t *failures) {
 }
 
 static struct buffer describe_test(const json_t *test, enum audience audience, bool with_repeats) {
-    struct buffer out = {0};
+    struct buffer out = {};
     json_t *failures = json_object_get(test, "failures");
     failures = with_repeats ? json_incref(failures) : first_of_each_kind(failures);
     json_int_t all = json_integer_at(json_object_get(test, UNPRINTED), "not_passed");
@@ -124,7 +124,7 @@ static void print_test(FILE *out, const json_t *test, bool verbose) {
     fprintf(out, "%-*s %4lld seed%-1s  %6lld ops/run  %6.1f s  %s", name_width(test), json_text_at(more, "name"), seeds,
             plural((uint64_t)seeds), json_integer_at(more, "ops_ok_mean"), json_number_at(test, "seconds"),
             cli_verdict_text(cli_parse_verdict(json_text_at(test, "verdict")), out));
-    struct buffer remarks = {0};
+    struct buffer remarks = {};
     if (json_string_at(more, "as_expected")) buffer_printf(&remarks, " (%s)", json_string_at(more, "as_expected"));
     if (is_weak(test)) buffer_printf(&remarks, " (weak)");
     if (json_true_at(more, "expected_elsewhere"))
@@ -177,7 +177,7 @@ static void print_baseline(FILE *out, const json_t *test) {
 
 static void print_end(FILE *out, const json_t *suite) {
     const json_t *test, *tests = json_object_get(suite, "scenarios"), *more = json_object_get(suite, UNPRINTED);
-    struct buffer lines = {0};
+    struct buffer lines = {};
     size_t i, count = json_array_size(tests);
     json_array_foreach(tests, i, test) {
         const char *name = json_text_at(json_object_get(test, UNPRINTED), "name"),
@@ -201,7 +201,7 @@ static void print_end(FILE *out, const json_t *suite) {
 static void log_test(const struct cli *c, const struct run_options *o, const json_t *test) {
     const char *file = json_text_at(test, "scenario"), *error = json_string_at(test, "error");
     if (error) {
-        cli_log_result(c, file, NULL, json_pack("{s:o, s:f}", "why", json_text(error), "wall_seconds", 0.0));
+        cli_log_result(c, file, nullptr, json_pack("{s:o, s:f}", "why", json_text(error), "wall_seconds", 0.0));
         return;
     }
     const json_t *more = json_object_get(test, UNPRINTED);
@@ -246,16 +246,16 @@ static void add_seed_cases(json_t *cases, const json_t *test, const json_t *more
     const json_t *run;
     json_array_foreach(json_object_get(more, "runs"), i, run) {
         const json_t *failures = json_object_get(run, "failures");
-        struct buffer detail = {0};
+        struct buffer detail = {};
         char suffix[32];
         snprintf(suffix, sizeof suffix, " seed %lld", json_integer_at(run, "seed"));
         describe_seeds(failures, FOR_CI, &detail);
         add_case(cases, test, suffix, json_number_at(run, "seconds"), json_integer_at(run, "result"), detail, failures);
     }
     if (!json_string_at(more, "problem")) return;
-    struct buffer rest = {0};
+    struct buffer rest = {};
     describe_problems(more, &rest);
-    add_case(cases, test, "", 0, CASE_ERROR, rest, NULL);
+    add_case(cases, test, "", 0, CASE_ERROR, rest, nullptr);
 }
 
 static void add_test_cases(json_t *cases, const json_t *test) {
@@ -273,18 +273,18 @@ static void add_test_cases(json_t *cases, const json_t *test) {
             json_object_set_new(json_array_get(cases, json_array_size(cases) - 1), "notable", json_true());
     }
     if (json_string_at(more, "exercises")) {
-        struct buffer counts = {0};
+        struct buffer counts = {};
         buffer_printf(&counts, "%s", json_string_at(more, "exercises"));
-        add_case(cases, test, " exercised", 0, json_integer_at(more, "exercises_result"), counts, NULL);
+        add_case(cases, test, " exercised", 0, json_integer_at(more, "exercises_result"), counts, nullptr);
         json_object_set_new(json_array_get(cases, json_array_size(cases) - 1), "notable", json_true());
     }
     if (!json_string_at(test, "baseline")) return;
-    struct buffer compared = {0};
+    struct buffer compared = {};
     const json_t *changes = json_object_get(more, "changes");
     if (json_integer_at(more, "baseline") == CASE_FAILED)
         buffer_printf(&compared, "%s\n", render_text("table.baseline.title", changes));
     buffer_printf(&compared, "%s", json_string_at(test, "baseline"));
-    add_case(cases, test, " baseline", 0, json_integer_at(more, "baseline"), compared, NULL);
+    add_case(cases, test, " baseline", 0, json_integer_at(more, "baseline"), compared, nullptr);
     if (json_array_size(json_object_get(changes, "rows")))
         json_object_set_new(json_array_get(cases, json_array_size(cases) - 1), "notable", json_true());
 }
@@ -331,7 +331,7 @@ static void on_tick(void *ctx) {
     }
     if (!junit || now_ns < k->next_junit_ns || (lstat(junit, &info) == 0 && !S_ISREG(info.st_mode))) return;
     json_t *notes, *cases = collect_cases(&k->suite, &notes);
-    (void)report_junit(junit, cases, notes, NULL); /* only the final write reports errors */
+    (void)report_junit(junit, cases, notes, nullptr); /* only the final write reports errors */
     json_decref(notes);
     json_decref(cases);
     k->next_junit_ns = now_ns + NS_PER_S / 2 + 50 * (monotonic_ns() - now_ns);
@@ -346,7 +346,7 @@ static int prepare_suite(const struct cli *c, struct suite *s) {
 }
 
 static int run_suite(const struct cli *c, struct suite *s) {
-    struct error e = {{0}};
+    struct error e = {};
     if (suite_run(s)) return cli_fail(EXIT_INTERNAL, c, &s->error);
     int write_failed = s->baseline && baseline_compare(s, &e), status = suite_status(s);
     suite_announce_rest(s);
@@ -366,10 +366,10 @@ static int run_suite(const struct cli *c, struct suite *s) {
  * settings of one target may contain a comma, so --target is a list only if it cannot be a single target. */
 static const char *several_targets(struct cli *c) {
     const char *list = c->given[OPTION_TARGETS], *one = c->given[OPTION_TARGET];
-    if (!list) return one && strchr(one, ',') && !target_exists(one) ? one : NULL;
+    if (!list) return one && strchr(one, ',') && !target_exists(one) ? one : nullptr;
     if (strchr(list, ',')) return list;
     c->given[OPTION_TARGET] = list;
-    return NULL;
+    return nullptr;
 }
 
 static int write_summary(const char *path, const struct suite *s, const json_t *cases, const json_t *notes,
@@ -386,7 +386,7 @@ static int write_summary(const char *path, const struct suite *s, const json_t *
 }
 
 static int test_scenarios(struct cli *c) {
-    struct error e = {{0}};
+    struct error e = {};
     const char *junit = c->given[OPTION_JUNIT], *summary = c->given[OPTION_SUMMARY];
     if (junit && result_check_writable(junit, &e)) return cli_fail(EXIT_USAGE, c, &e);
     struct test_command k = {c};
@@ -407,7 +407,7 @@ static int test_scenarios(struct cli *c) {
     k.next_junit_ns = 0;
     bool refused = prepare_suite(c, &k.suite);
     int status = refused ? cli_fail(EXIT_USAGE, c, &k.suite.error) : run_suite(c, &k.suite);
-    json_t *notes = NULL, *cases = junit || summary ? collect_cases(&k.suite, &notes) : NULL;
+    json_t *notes = nullptr, *cases = junit || summary ? collect_cases(&k.suite, &notes) : nullptr;
     if (junit && report_junit(junit, cases, notes, &e)) status = cli_write_failed(status, c, &e);
     if (summary && getenv("GITHUB_ACTIONS")) report_annotations(cli_out(c), cases, notes);
     if (summary && write_summary(summary, &k.suite, cases, notes, &e) && !refused)

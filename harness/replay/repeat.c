@@ -53,7 +53,7 @@ static void pass_trace_note(void *ctx, const struct trace_note *note) {
 /* The folder of a run without a report may not exist. If it cannot be created, errno says why. */
 static FILE *open_trace(const char *path) {
     char *copy = xstrdup(path);
-    FILE *out = folder_make_parents(copy) ? NULL : fopen(path, "we");
+    FILE *out = folder_make_parents(copy) ? nullptr : fopen(path, "we");
     free(copy);
     return out;
 }
@@ -104,8 +104,8 @@ static void show_rest(struct buffer *out, char mark, FILE *in, struct line *l, s
 
 /* Describes where two files differ, and closes them. Returns NULL if they are equal, or if one is missing. */
 static char *first_difference(FILE *a, FILE *b, const char *name_a, const char *name_b) {
-    struct line ring[LINES_BEFORE + 1] = {0}, other = {0}, *one = ring;
-    struct buffer out = {0};
+    struct line ring[LINES_BEFORE + 1] = {}, other = {}, *one = ring;
+    struct buffer out = {};
     size_t equal = 0, column = 0;
     for (; a && b; one = &ring[++equal % (LINES_BEFORE + 1)]) {
         read_line(a, one);
@@ -146,10 +146,10 @@ static char *compare_files(const char *folder, const char *a, const char *b) {
 static bool trace_again(const struct run_options *options, const char *path, uint64_t *hash) {
     struct run_options o = *options;
     struct run_result result;
-    struct error e = {{0}};
+    struct error e = {};
     struct runner *r = runner_new();
-    o.rundb = NULL;
-    o.output.disks_folder = NULL;
+    o.rundb = nullptr;
+    o.output.disks_folder = nullptr;
     o.observers.interrupts = &interrupt_at_once;
     struct traced traced;
     int status = run_traced(r, &o, path, &traced, &result, &e);
@@ -164,7 +164,7 @@ static bool trace_again(const struct run_options *options, const char *path, uin
 /* A run that differs only in what the nodes print does not end the search, since a later one may differ in more. */
 struct repeats repeat_run(const struct run_options *o, const char *folder, uint64_t hash, uint64_t runs) {
     static const char next[] = "trace-next.txt";
-    struct repeats r = {1, hash, hash, NULL};
+    struct repeats r = {1, hash, hash, nullptr};
     while (r.runs < runs && r.last_hash == hash && !interrupt_count &&
            trace_again(o, path_in(folder, next).text, &r.last_hash)) {
         r.runs++;
@@ -219,9 +219,9 @@ void repeat_to_find_difference(FILE *out, const struct run_options *o, const cha
 static FILE *export_history(const struct history *h) {
     struct error ignored; /* the history is then not compared */
     FILE *file = tmpfile();
-    if (file && history_export_short(h, NULL, file, &ignored) == 0 && fseek(file, 0, SEEK_SET) == 0) return file;
+    if (file && history_export_short(h, nullptr, file, &ignored) == 0 && fseek(file, 0, SEEK_SET) == 0) return file;
     if (file) fclose(file);
-    return NULL;
+    return nullptr;
 }
 
 static bool print_and_free(FILE *out, char *text) {
@@ -236,7 +236,7 @@ static int is_replayed_log(const struct dirent *file) {
 
 /* Compares the node's log, and that of each of its programs, with the replay's. */
 static void compare_logs(FILE *out, const char *folder, uint32_t node) {
-    struct dirent **files = NULL;
+    struct dirent **files = nullptr;
     char *own = xformat("%s/%s", folder, node_name(node).text);
     for (int i = 0, count = scandir(own, &files, is_replayed_log, alphasort); i < count; i++) {
         char *replayed = xformat("%s/%s", node_name(node).text, files[i]->d_name);

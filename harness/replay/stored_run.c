@@ -36,7 +36,7 @@ static struct rundb *open_folder(char *folder, bool read_only, char real[PATH_MA
         *run = slash + 1;
         return rundb_open(*real ? real : "/", read_only, e);
     }
-    return NULL;
+    return nullptr;
 }
 
 struct rundb *store_find_run(const char *store, const char *name, bool read_only, struct run_info *info,
@@ -51,7 +51,7 @@ struct rundb *store_find_run(const char *store, const char *name, bool read_only
         return s;
     }
     rundb_close(s);
-    return NULL;
+    return nullptr;
 }
 
 int store_list_runs(const char *store, struct run_info **runs, size_t *count, struct error *e) {
@@ -65,13 +65,13 @@ char *store_report_path(const char *store, const char *run) {
     char *path = xformat("%s/%s/report.html", store, run);
     if (*run && access(path, F_OK) == 0) return path;
     free(path);
-    return NULL;
+    return nullptr;
 }
 
 char *run_build(const struct run_info *run) {
-    json_t *options = json_loads(run->options_json, 0, NULL);
+    json_t *options = json_loads(run->options_json, 0, nullptr);
     const char *stored = json_string_at(options, "build");
-    char *build = stored ? xstrdup(stored) : NULL;
+    char *build = stored ? xstrdup(stored) : nullptr;
     json_decref(options);
     return build;
 }
@@ -119,7 +119,7 @@ int replay_choose_cause(struct replay *r, const char *choice, struct error *e) {
     size_t matches = 0;
     bool is_number = !choice[strspn(choice, "0123456789")];
     for (size_t i = 0; i < r->causes_count; i++) {
-        bool is_exact = is_number ? strtoul(choice, NULL, 10) == i + 1 : strcmp(r->causes[i].text, choice) == 0;
+        bool is_exact = is_number ? strtoul(choice, nullptr, 10) == i + 1 : strcmp(r->causes[i].text, choice) == 0;
         bool is_part = strstr(r->causes[i].text, choice);
         if (!is_exact && (is_number || !is_part)) continue;
         r->options.cause = r->causes[i].text;
@@ -139,7 +139,7 @@ int replay_open(struct replay *r, const char *store, const char *name, struct er
     struct rundb *s = store_find_run(store, name, true, &r->info, e);
     if (s) r->stored = run_options_of(&r->info, &r->options, e);
     if (r->stored)
-        (void)rundb_run_folder(s, r->info.run, r->folder, sizeof r->folder, NULL); /* only the trace needs it */
+        (void)rundb_run_folder(s, r->info.run, r->folder, sizeof r->folder, nullptr); /* only the trace needs it */
     if (r->stored) load_causes(r, s);
     rundb_close(s); /* the database must be closed before a fork */
     return r->stored ? 0 : -1;
@@ -158,9 +158,9 @@ void replay_close(struct replay *r) {
 static void find_target(struct replay *r) {
     const char *spec = r->options.target->spec;
     char *name = xformat("%.*s", (int)third_party_name_size(spec), spec), *project = xformat("%s/../..", r->folder);
-    char stored[PATH_MAX], *found = NULL;
+    char stored[PATH_MAX], *found = nullptr;
     if (access(name, F_OK) != 0 && programs_moved(r->folder, "", stored)) {
-        char *beside = *name != '/' && folder_has(project, name) ? realpath(project, NULL) : NULL;
+        char *beside = *name != '/' && folder_has(project, name) ? realpath(project, nullptr) : nullptr;
         if (beside)
             found = xformat("%s/%s", beside, spec + (strncmp(spec, "./", 2) == 0 ? 2 : 0));
         else if (folder_has(stored, basename(name)))
@@ -204,7 +204,7 @@ int replay_restore_target(struct replay *r, struct error *e) {
 }
 
 int replay_load_history(const struct replay *r, struct history *h, struct error *e) {
-    struct rundb *s = store_find_run(r->store, r->name, true, NULL, e);
+    struct rundb *s = store_find_run(r->store, r->name, true, nullptr, e);
     int failed = !s || rundb_load(s, r->info.run, h, e);
     rundb_close(s);
     return failed;
@@ -213,7 +213,7 @@ int replay_load_history(const struct replay *r, struct history *h, struct error 
 /* Returns when the stored run was interrupted, or 0. harness/run/store/storing.c writes the file. */
 static uint64_t interrupt_time_ns(const struct replay *r) {
     char *path = xformat("%s/interrupt.json", r->folder);
-    json_t *interrupt = json_load_file(path, 0, NULL);
+    json_t *interrupt = json_load_file(path, 0, nullptr);
     uint64_t time_ns = (uint64_t)json_integer_at(interrupt, "time_ns");
     json_decref(interrupt);
     free(path);
@@ -244,7 +244,7 @@ int replay_run(struct replay *r, struct runner *runner, struct graph *g, const c
     char *path = instead ? xstrdup(instead) : xformat("%s/" TRACE_FILE, r->folder);
     char *other = instead ? xstrdup(instead) : xformat("%s/" OTHER_TRACE_FILE, r->folder);
     struct run_options o = r->options;
-    o.observers.note = g ? graph_on_note : NULL;
+    o.observers.note = g ? graph_on_note : nullptr;
     o.observers.trace_ctx = g;
     bool repeated = false;
     struct stops stops = {&repeated, interrupt_time_ns(r), repeat_interrupt};
@@ -264,7 +264,7 @@ int replay_run(struct replay *r, struct runner *runner, struct graph *g, const c
 }
 
 static const char *verdict_of_check(const struct run_result *result, const char *name) {
-    const struct check_result *found = NULL;
+    const struct check_result *found = nullptr;
     for (const struct check_result *k = result->checks; k < result->checks + result->checks_count; k++)
         if (strcmp(k->name, name) == 0 && (!found || k->verdict > found->verdict)) found = k;
     return found ? verdict_name(found->verdict) : "not run";
@@ -273,7 +273,7 @@ static const char *verdict_of_check(const struct run_result *result, const char 
 /* One seed may pass by chance, so this prints a command that tries many. */
 static void print_next_command(FILE *out, const struct replay *r, const struct run_result *result) {
     const struct run_options *o = &r->options;
-    struct buffer command = {0};
+    struct buffer command = {};
     bool has_test = o->test_file || result->is_regression;
     char *scenario = o->test_file ? xstrdup(o->test_file) : script_argument(o->scenario_name, o->scenario_text);
     char *settings =
@@ -308,7 +308,7 @@ static void compare_checks(FILE *out, const struct replay *r, const struct run_r
 /* Names what may explain a replay that differs. Returns whether the target has found another program. */
 static bool print_changes(FILE *out, const struct run_result *result, const char *folder) {
     char *file = xformat("%s/versions.json", folder);
-    json_t *stored = json_load_file(file, 0, NULL), *changes = json_array();
+    json_t *stored = json_load_file(file, 0, nullptr), *changes = json_array();
     const json_t *was = json_array_get(stored, 0), *is = json_array_get(result->programs, 0);
     bool is_another = was && is && !json_equal(was, is);
     if (is_another)
@@ -332,7 +332,7 @@ static int compare_runs(FILE *out, const struct replay *r, const struct run_resu
     for (size_t i = 0; i < r->checks_count; i++)
         cut_short |= builtin_of(&r->checks[i]) == BUILTIN_COMPLETE && r->checks[i].verdict == VERDICT_UNKNOWN;
     bool same = info->trace_hash == result->trace_hash;
-    bool is_changed = r->has_other_target || programs_changed(folder, NULL);
+    bool is_changed = r->has_other_target || programs_changed(folder, nullptr);
     /* --fail-fast and early_stop end a replay at the same time, unless its failure has gone. */
     if (cut_short && !folder_has(folder, "interrupt.json"))
         for (size_t i = 0; i < result->checks_count; i++)
@@ -343,13 +343,13 @@ static int compare_runs(FILE *out, const struct replay *r, const struct run_resu
         return 0;
     }
     bool found_another = !same && print_changes(out, result, folder);
-    enum secrets_change secrets = secret_digests_compare(target_secrets(target), folder, NULL);
+    enum secrets_change secrets = secret_digests_compare(target_secrets(target), folder, nullptr);
     const char *changed = !run_is_of_this_build(info)                       ? "the build of harrow"
                           : r->has_other_target                             ? "the target"
                           : secrets == SECRETS_CHANGED                      ? "a secret"
                           : programs_moved(folder, target->folder, program) ? "the path of the target"
                           : found_another || is_changed                     ? "the program of the target"
-                                                                            : NULL;
+                                                                            : nullptr;
     if (!same && !changed && secrets == SECRETS_UNKNOWN) changed = "a secret or the machine";
     if (!same && !changed) {
         fflush(out);
@@ -373,7 +373,7 @@ static int compare_runs(FILE *out, const struct replay *r, const struct run_resu
 }
 
 bool replay_differs(FILE *out, const struct replay *r, const struct run_result *result, const struct history *h) {
-    struct error e = {{0}};
+    struct error e = {};
     struct history *stored = history_new();
     bool differs = compare_runs(out, r, result);
     if (differs && replay_load_history(r, stored, &e)) fprintf(stderr, "harrow replay: %s\n", e.text);

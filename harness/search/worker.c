@@ -16,12 +16,12 @@ static struct rundb *rundb;
 static struct run_result last_result;
 
 void worker_reset(void) {
-    runner = NULL;
-    rundb = NULL;
+    runner = nullptr;
+    rundb = nullptr;
 }
 
 const volatile sig_atomic_t *repetition_interrupts(const struct run_options *o) {
-    return o->target->runs_in_process ? NULL : &interrupt_count;
+    return o->target->runs_in_process ? nullptr : &interrupt_count;
 }
 
 struct run_options options_to_repeat(struct run_options o, const struct run_result *r) {
@@ -48,16 +48,16 @@ static json_t *further_violations(const struct run_result *r, bool *is_cut) {
     }
     json_decref(seen);
 
-    for (size_t i = json_array_size(all); i-- > 0 && json_dumpb(all, NULL, 0, JSON_COMPACT) > VIOLATIONS_BYTES_MAX;)
+    for (size_t i = json_array_size(all); i-- > 0 && json_dumpb(all, nullptr, 0, JSON_COMPACT) > VIOLATIONS_BYTES_MAX;)
         json_object_del(json_array_get(all, i), "why");
-    for (*is_cut = false; json_dumpb(all, NULL, 0, JSON_COMPACT) > VIOLATIONS_BYTES_MAX; *is_cut = true)
+    for (*is_cut = false; json_dumpb(all, nullptr, 0, JSON_COMPACT) > VIOLATIONS_BYTES_MAX; *is_cut = true)
         json_array_remove(all, json_array_size(all) - 1);
     return all;
 }
 
 bool report_violation(const struct pool_report *r, size_t number, struct pool_report *out) {
     *out = *r;
-    json_t *item, *packed = number && *r->findings ? json_loads(r->findings, 0, NULL) : NULL;
+    json_t *item, *packed = number && *r->findings ? json_loads(r->findings, 0, nullptr) : nullptr;
     size_t i;
     json_array_foreach(packed, i, item) {
         if (!json_is_object(item) || --number) continue;
@@ -77,7 +77,7 @@ static void findings_pack(const struct run_result *r, struct pool_report *out) {
     bool has_more;
     json_t *packed = json_array(), *violations = further_violations(r, &has_more);
     if (has_more) json_array_append_new(violations, json_integer(NOTE_MORE_VIOLATIONS));
-    size_t kernel_room = room - notes_bytes_min(&r->notes) - json_dumpb(violations, NULL, 0, JSON_COMPACT);
+    size_t kernel_room = room - notes_bytes_min(&r->notes) - json_dumpb(violations, nullptr, 0, JSON_COMPACT);
     for (int kind = FINDING_KINDS - 1; kind >= 0; kind--) { /* the gravest first, in case not all of them fit */
         for (size_t i = 0; i < json_array_size(r->findings); i++) {
             const json_t *f = json_array_get(r->findings, i);
@@ -87,7 +87,7 @@ static void findings_pack(const struct run_result *r, struct pool_report *out) {
                     packed, json_pack("[O, O, O]", name, json_object_get(f, "program"), json_object_get(f, "what")));
         }
     }
-    for (size_t kept = json_array_size(packed); json_dumpb(packed, NULL, 0, JSON_COMPACT) > kernel_room;) {
+    for (size_t kept = json_array_size(packed); json_dumpb(packed, nullptr, 0, JSON_COMPACT) > kernel_room;) {
         json_array_remove(packed, kept);
         json_array_set_new(packed, --kept,
                            json_pack("[s, s, s]", history_finding_names[FINDING_UNSUPPORTED], "some programs",
@@ -117,7 +117,7 @@ static json_t *find_or_add(json_t *all, const json_t *packed) {
 }
 
 void findings_collect(json_t **all, const struct pool_report *r, uint64_t seed) {
-    json_t *packed = *r->findings ? json_loads(r->findings, 0, NULL) : NULL;
+    json_t *packed = *r->findings ? json_loads(r->findings, 0, nullptr) : nullptr;
     if (!*all) *all = json_array();
     for (size_t i = 0; json_is_array(json_array_get(packed, i)); i++) {
         json_t *known = find_or_add(*all, json_array_get(packed, i));
@@ -130,7 +130,7 @@ void findings_collect(json_t **all, const struct pool_report *r, uint64_t seed) 
 }
 
 static void record_unknown_checks(const struct run_result *r, struct pool_report *out) {
-    const struct check_result *first = NULL;
+    const struct check_result *first = nullptr;
     for (const struct check_result *c = r->checks; c < r->checks + r->checks_count; c++) {
         if (c->verdict != VERDICT_UNKNOWN || c->stopped) continue; /* without the violation, it would go on */
         if (!first || (first->not_exercised && !c->not_exercised)) first = c;
@@ -189,7 +189,7 @@ void worker_describe(const struct run_result *r, struct pool_report *out) {
 const struct history *worker_run(const char *rundb_path, const struct run_options *options, uint64_t seed,
                                  const volatile sig_atomic_t *interrupted, struct pool_report *out,
                                  struct run_result *result) {
-    struct error e = {{0}};
+    struct error e = {};
     struct run_result own;
     struct run_options o = *options;
     o.seed = seed;
@@ -199,7 +199,7 @@ const struct history *worker_run(const char *rundb_path, const struct run_option
     o.observers.shows_slow_start = false;
     if (!runner) runner = runner_new();
     if (!rundb && stored) rundb = rundb_open(rundb_path, false, &e); /* if this fails, the runner reports it */
-    o.rundb = stored ? rundb : NULL;
+    o.rundb = stored ? rundb : nullptr;
     o.progress = pool_heartbeat;
     struct run_result *r = result ? result : &own;
     int status = runner_run(runner, &o, r, &e);
@@ -214,7 +214,7 @@ const struct history *worker_run(const char *rundb_path, const struct run_option
         snprintf(out->why, sizeof out->why, "%.*s", (int)sizeof out->why - 1, e.text);
         snprintf(out->cause, sizeof out->cause, "%s", r->cause);
         out->known = r->known.entries;
-        return NULL;
+        return nullptr;
     }
     worker_describe(r, out);
     if (!result) keep_result(&own);
@@ -224,14 +224,14 @@ const struct history *worker_run(const char *rundb_path, const struct run_option
 void worker_store_for_notes(struct tally *claimed, const char *rundb_path, struct run_options o,
                             const volatile sig_atomic_t *interrupted, struct pool_report *r) {
     if (*interrupted || !notes_claim_run(claimed, &last_result) || *r->run) return;
-    struct pool_report stored = {0};
+    struct pool_report stored = {};
     o.report = true;
-    if (worker_run(rundb_path, &o, o.seed, interrupted, &stored, NULL) && !*interrupted)
+    if (worker_run(rundb_path, &o, o.seed, interrupted, &stored, nullptr) && !*interrupted)
         memcpy(r->run, stored.run, sizeof r->run);
 }
 
 static double quorum_round_trip_ms(const struct regions *all, uint32_t from, uint32_t nodes) {
-    uint64_t round_trips_ns[NODES_MAX] = {0};
+    uint64_t round_trips_ns[NODES_MAX] = {};
     for (uint32_t i = 0; i < nodes; i++)
         round_trips_ns[i] = all->one_way_ns[from][all->of_node[i]] + all->one_way_ns[all->of_node[i]][from];
     qsort(round_trips_ns, nodes, sizeof *round_trips_ns, order_u64);
@@ -261,7 +261,7 @@ static void get_figures(const struct run_result *r, const struct history *h, con
                                         .clients = r->clients,
                                         .nodes = r->world.nodes - r->world.spares,
                                         .pinned_nodes = pinned ? r->world.nodes : 0,
-                                        .region_of_client = r->regions.count ? region_of_client : NULL,
+                                        .region_of_client = r->regions.count ? region_of_client : nullptr,
                                         .region_of_node = r->regions.of_node,
                                         .region_names = names,
                                         .regions_count = r->regions.count,
@@ -339,7 +339,7 @@ static void get_settings(const struct run_result *r, const struct target *t, boo
 
 /* A node counts as the leader until the next one is elected. */
 static void get_leader_region(const struct regions *regions, const struct history *h, struct measured *m) {
-    uint64_t led_ns[REGIONS_MAX] = {0}, until_ns = m->main_ns, longest_ns = 0;
+    uint64_t led_ns[REGIONS_MAX] = {}, until_ns = m->main_ns, longest_ns = 0;
     for (uint32_t i = h->samples_count; i-- > 0 && until_ns > m->warmup_ns;) {
         const struct sample *s = &h->samples[i];
         if (s->kind != SAMPLE_ROLE || s->role != ROLE_LEADER || s->time_ns >= until_ns) continue;

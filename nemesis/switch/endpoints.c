@@ -58,8 +58,9 @@ static int ask(int protocol, const struct nlmsghdr *header, mnl_cb_t parse, void
 
 /* `what` and `about` go into the error message. */
 static int configure(const struct nlmsghdr *header, const char *what, const char *about, struct error *e) {
-    return ask(NETLINK_ROUTE, header, NULL, NULL) ? error_set(e, "network: %s %s: %s", what, about, strerror(errno))
-                                                  : 0;
+    return ask(NETLINK_ROUTE, header, nullptr, nullptr)
+               ? error_set(e, "network: %s %s: %s", what, about, strerror(errno))
+               : 0;
 }
 
 /* Starts a netlink request with its fixed part. The caller adds the attributes. */
@@ -81,13 +82,13 @@ static struct nlmsghdr *begin_interface_request(struct request *r, uint16_t type
 }
 
 static int bring_interface_up(const char *name, uint32_t bridge, struct error *e) {
-    struct nlmsghdr *header = begin_interface_request(&(struct request){0}, RTM_NEWLINK, 0, name, IFF_UP);
+    struct nlmsghdr *header = begin_interface_request(&(struct request){}, RTM_NEWLINK, 0, name, IFF_UP);
     if (bridge) mnl_attr_put_u32(header, IFLA_MASTER, bridge);
     return configure(header, "enabling", name, e);
 }
 
 static int add_veth(const struct network *n, uint32_t endpoint, struct error *e) {
-    struct nlmsghdr *header = begin_interface_request(&(struct request){0}, RTM_NEWLINK, NLM_F_CREATE,
+    struct nlmsghdr *header = begin_interface_request(&(struct request){}, RTM_NEWLINK, NLM_F_CREATE,
                                                       ENDPOINT_INTERFACE, n->without_arp ? IFF_NOARP : 0);
     mnl_attr_put(header, IFLA_ADDRESS, sizeof n->mac[endpoint], n->mac[endpoint]);
     struct nlattr *info = mnl_attr_nest_start(header, IFLA_LINKINFO);
@@ -105,7 +106,7 @@ static int add_veth(const struct network *n, uint32_t endpoint, struct error *e)
 
 static int add_bridge(struct error *e) {
     struct nlmsghdr *header =
-        begin_interface_request(&(struct request){0}, RTM_NEWLINK, NLM_F_CREATE, BRIDGE_INTERFACE, 0);
+        begin_interface_request(&(struct request){}, RTM_NEWLINK, NLM_F_CREATE, BRIDGE_INTERFACE, 0);
     struct nlattr *info = mnl_attr_nest_start(header, IFLA_LINKINFO);
     mnl_attr_put_strz(header, IFLA_INFO_KIND, "bridge");
     struct nlattr *data = mnl_attr_nest_start(header, IFLA_INFO_DATA);
@@ -121,7 +122,7 @@ static int add_addresses(const struct network *n, uint32_t endpoint, uint32_t in
         uint8_t prefix = is_in_own_network(address) ? OWN_NETWORK_PREFIX : 32;
         struct ifaddrmsg fixed = {.ifa_family = AF_INET, .ifa_prefixlen = prefix, .ifa_index = interface};
         struct nlmsghdr *header =
-            begin_request(&(struct request){0}, RTM_NEWADDR, CREATE_OR_REPLACE, &fixed, sizeof fixed);
+            begin_request(&(struct request){}, RTM_NEWADDR, CREATE_OR_REPLACE, &fixed, sizeof fixed);
         mnl_attr_put_u32(header, IFA_LOCAL, address);
         mnl_attr_put_u32(header, IFA_ADDRESS, address);
         if (n->has_multicast && is_in_own_network(address))
@@ -139,8 +140,7 @@ static int add_link_route(uint32_t to, uint8_t prefix, uint32_t source, uint32_t
                           .rtm_protocol = RTPROT_STATIC,
                           .rtm_scope = RT_SCOPE_LINK,
                           .rtm_type = RTN_UNICAST};
-    struct nlmsghdr *header =
-        begin_request(&(struct request){0}, RTM_NEWROUTE, CREATE_OR_REPLACE, &fixed, sizeof fixed);
+    struct nlmsghdr *header = begin_request(&(struct request){}, RTM_NEWROUTE, CREATE_OR_REPLACE, &fixed, sizeof fixed);
     mnl_attr_put_u32(header, RTA_DST, to);
     if (source) mnl_attr_put_u32(header, RTA_PREFSRC, source);
     mnl_attr_put_u32(header, RTA_OIF, interface);
@@ -166,8 +166,7 @@ static int add_route(const struct network *n, uint32_t endpoint, uint32_t to, ui
 static int add_neighbour(const struct network *n, uint32_t endpoint, uint32_t address, const uint8_t mac[6],
                          uint32_t interface, struct error *e) {
     struct ndmsg fixed = {.ndm_family = AF_INET, .ndm_ifindex = (int)interface, .ndm_state = NUD_PERMANENT};
-    struct nlmsghdr *header =
-        begin_request(&(struct request){0}, RTM_NEWNEIGH, CREATE_OR_REPLACE, &fixed, sizeof fixed);
+    struct nlmsghdr *header = begin_request(&(struct request){}, RTM_NEWNEIGH, CREATE_OR_REPLACE, &fixed, sizeof fixed);
     mnl_attr_put_u32(header, NDA_DST, address);
     mnl_attr_put(header, NDA_LLADDR, sizeof *n->mac, mac);
     if (configure(header, "adding the neighbour entry of", address_text_of(address).text, e)) return -1;
@@ -195,11 +194,11 @@ static int remove_address(uint32_t address, bool is_own, struct error *e) {
     uint32_t interface = if_nametoindex(ENDPOINT_INTERFACE);
     struct ifaddrmsg own = {.ifa_family = AF_INET, .ifa_index = interface};
     struct ndmsg other = {.ndm_family = AF_INET, .ndm_ifindex = (int)interface};
-    struct request r = {0};
+    struct request r = {};
     struct nlmsghdr *header = is_own ? begin_request(&r, RTM_DELADDR, 0, &own, sizeof own)
                                      : begin_request(&r, RTM_DELNEIGH, 0, &other, sizeof other);
     mnl_attr_put_u32(header, is_own ? (uint16_t)IFA_LOCAL : (uint16_t)NDA_DST, address);
-    if (ask(NETLINK_ROUTE, header, NULL, NULL) == 0 || errno == ENOENT || errno == EADDRNOTAVAIL) return 0;
+    if (ask(NETLINK_ROUTE, header, nullptr, nullptr) == 0 || errno == ENOENT || errno == EADDRNOTAVAIL) return 0;
     return error_set(e, "network: removing the address %s: %s", address_text_of(address).text, strerror(errno));
 }
 
@@ -244,13 +243,13 @@ static int on_link_message(const struct nlmsghdr *header, void *state) {
  * that our query takes, so the query cannot report the state too early. This reads the operational state (RFC 2863),
  * because IFF_RUNNING is also set while the state is still unknown. */
 static int await_interface_up(const char *interface, struct error *e) {
-    struct nlmsghdr *header = begin_interface_request(&(struct request){0}, RTM_GETLINK, 0, interface, 0);
+    struct nlmsghdr *header = begin_interface_request(&(struct request){}, RTM_GETLINK, 0, interface, 0);
     for (uint64_t end_ns = monotonic_ns() + INTERFACE_UP_WAIT_NS; monotonic_ns() < end_ns;) {
         uint8_t state = 0;
         if (ask(NETLINK_ROUTE, header, on_link_message, &state))
             return error_set(e, "network: cannot read the state of %s: %s", interface, strerror(errno));
         if (state == INTERFACE_STATE_UP) return 0;
-        nanosleep(&(struct timespec){.tv_nsec = (long)NS_PER_MS}, NULL);
+        nanosleep(&(struct timespec){.tv_nsec = (long)NS_PER_MS}, nullptr);
     }
     return error_set(e, "network: the interface %s did not come up", interface);
 }
@@ -328,7 +327,7 @@ int network_make(struct network *n, const struct network_options *o, struct erro
     int original = open_current_namespace();
     if (original < 0) return error_set(e, "network: /proc/thread-self/ns/net: %s", strerror(errno));
     int failed = connect_endpoints(n, o->bridge, e);
-    if (network_enter(original, failed ? NULL : e)) failed = -1;
+    if (network_enter(original, failed ? nullptr : e)) failed = -1;
     close(original);
     if (failed) network_free(n);
     return failed;
@@ -349,7 +348,7 @@ int network_update(struct network *n, struct error *e) {
     if (original < 0) return error_set(e, "network: /proc/thread-self/ns/net: %s", strerror(errno));
     for (uint32_t i = 0; i < n->endpoints && !failed; i++) failed = update_endpoint(n, i, e);
     copy_addresses(n);
-    if (network_enter(original, failed ? NULL : e)) failed = -1;
+    if (network_enter(original, failed ? nullptr : e)) failed = -1;
     close(original);
     return failed;
 }
@@ -361,7 +360,7 @@ int network_share_address(struct network *n, uint8_t twin, uint8_t original, str
     bool failed = network_enter(n->endpoint[twin], e) ||
                   remove_address(host_names_address(n->names, twin, 0), true, e) ||
                   add_addresses_and_neighbours(n, twin, e);
-    if (network_enter(home, failed ? NULL : e)) failed = true;
+    if (network_enter(home, failed ? nullptr : e)) failed = true;
     close(home);
     return failed ? -1 : 0;
 }
@@ -402,31 +401,32 @@ struct net_switch *network_switch(const struct network *n, struct switch_options
         memcpy(o->ports[i].interface, n->interface[i], sizeof o->ports[i].interface);
         memcpy(o->ports[i].mac, n->mac[i], sizeof o->ports[i].mac);
     }
-    return network_enter(n->fabric, e) ? NULL : switch_new(o, e);
+    return network_enter(n->fabric, e) ? nullptr : switch_new(o, e);
 }
 
 static int ask_about_sockets(uint16_t type, uint16_t flags, struct inet_diag_req_v2 about, mnl_cb_t parse) {
     about.sdiag_protocol = IPPROTO_TCP;
     about.idiag_states = UINT32_MAX;
-    return ask(NETLINK_SOCK_DIAG, begin_request(&(struct request){0}, type, flags, &about, sizeof about), parse, NULL);
+    return ask(NETLINK_SOCK_DIAG, begin_request(&(struct request){}, type, flags, &about, sizeof about), parse,
+               nullptr);
 }
 
 /* Older versions of Linux cannot destroy a socket in TIME_WAIT, but that sends nothing by itself. */
 static int destroy_socket(const struct nlmsghdr *header, void *unused) {
     const struct inet_diag_msg *found = mnl_nlmsg_get_payload(header);
     struct inet_diag_req_v2 about = {.sdiag_family = found->idiag_family, .id = found->id};
-    bool is_gone = ask_about_sockets(SOCK_DESTROY, 0, about, NULL) == 0 || errno == ENOENT || errno == ESTALE;
+    bool is_gone = ask_about_sockets(SOCK_DESTROY, 0, about, nullptr) == 0 || errno == ENOENT || errno == ESTALE;
     return is_gone || !found->idiag_wqueue ? MNL_CB_OK : MNL_CB_ERROR;
 }
 
 bool network_forget_connections(const struct network *n, uint32_t endpoint) {
     int home = open_current_namespace();
     if (home < 0) return false;
-    int failed = network_enter(n->endpoint[endpoint], NULL);
+    int failed = network_enter(n->endpoint[endpoint], nullptr);
     for (int i = 0; i < 2 && !failed; i++)
         failed = ask_about_sockets(SOCK_DIAG_BY_FAMILY, NLM_F_DUMP, (struct inet_diag_req_v2){i ? AF_INET6 : AF_INET},
                                    destroy_socket);
-    failed |= network_enter(home, NULL);
+    failed |= network_enter(home, nullptr);
     close(home);
     return !failed;
 }

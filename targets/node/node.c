@@ -33,7 +33,7 @@ static void set_reason(struct node *n, const char *reason) {
 const char *node_trouble(const struct node *n) {
     if (!n->serving) return n->reason;
     if (node_is_out(n)) return "removed from the cluster";
-    return n->known.has_joined ? NULL : "not a member yet";
+    return n->known.has_joined ? nullptr : "not a member yet";
 }
 
 void node_status(struct node *n, struct wire_status *out) {
@@ -108,7 +108,8 @@ static void on_synced(void *ctx, uint64_t cookie, int status) {
 }
 
 static int start_replica(struct node *n, struct error *e) {
-    struct replica_env env = {n, &n->disk.base, peers_send, env_timer, clients_respond, env_fatal, env_observe, NULL};
+    struct replica_env env = {n,         &n->disk.base, peers_send, env_timer, clients_respond,
+                              env_fatal, env_observe,   nullptr};
     env.segment_bytes = n->o->segment_bytes;
     n->disk.last_error = 0;
     n->reason[0] = 0;
@@ -134,7 +135,7 @@ static void wait_for_room(struct node *n);
 static void on_restart_timer(uv_timer_t *timer) {
     struct node *n = timer->data;
     if (n->disk.syncs_pending || n->stopping || (n->disk_full && !disk_file_has_room(&n->disk, ROOM_BYTES))) return;
-    struct error e = {{0}};
+    struct error e = {};
     if (start_replica(n, &e)) {
         set_reason(n, e.text);
         if (!lacks_room(n)) {
@@ -146,7 +147,7 @@ static void on_restart_timer(uv_timer_t *timer) {
         return;
     }
     uv_timer_stop(timer);
-    if (n->disk_full) node_log(n, LOG_INFO, "disk_room", NULL);
+    if (n->disk_full) node_log(n, LOG_INFO, "disk_room", nullptr);
     n->disk_full = false;
 }
 
@@ -290,7 +291,7 @@ void node_stop(struct node *n) {
         return;
     }
     n->stopping = true;
-    node_log(n, LOG_INFO, "stop", NULL);
+    node_log(n, LOG_INFO, "stop", nullptr);
     if (replica_running(n->replica))
         recorder_input(n->recorder, (struct record){RECORD_TRANSFER, .now_ns = node_now(n), .node = NODE_NONE});
     uv_timer_start(&n->stop_timer, on_stop_timer, STOP_WITHIN_MS, 0);
@@ -301,7 +302,7 @@ static void on_signal(uv_signal_t *signal, int number) {
 }
 
 static void close_handle(uv_handle_t *handle, void *ctx) {
-    if (!uv_is_closing(handle)) uv_close(handle, NULL);
+    if (!uv_is_closing(handle)) uv_close(handle, nullptr);
 }
 
 /* Closes the handles that keep the loop alive. The loop still waits for pending syncs. */
@@ -315,7 +316,7 @@ static void finish(struct node *n) {
     clients_close(n);
     node_http_close(n);
     channel_hub_close(&n->hub);
-    uv_walk(&n->loop, close_handle, NULL);
+    uv_walk(&n->loop, close_handle, nullptr);
 }
 
 /* In earlier releases, a log of LOG_ENTRIES could fill up permanently. The protocols with ballots recover from that

@@ -61,7 +61,7 @@ void clients_respond(void *node, uint64_t request, enum status status, uint8_t l
 void clients_forget(struct node *n) {
     for (uint32_t i = 0; i < REQUESTS_MAX; i++)
         if (n->requests[i].number)
-            clients_respond(n, n->requests[i].number, STATUS_UNKNOWN, NODE_NONE, bytes_of(NULL, 0), 0);
+            clients_respond(n, n->requests[i].number, STATUS_UNKNOWN, NODE_NONE, bytes_of(nullptr, 0), 0);
 }
 
 static bool takes_requests(const struct client *c) {
@@ -80,9 +80,9 @@ static void on_request(struct client *c, struct bytes payload) {
     }
     n->metrics.requests++;
     if (!takes_requests(c))
-        reply(c, token, STATUS_BUSY, NODE_NONE, bytes_of(NULL, 0), 0);
+        reply(c, token, STATUS_BUSY, NODE_NONE, bytes_of(nullptr, 0), 0);
     else if (node_trouble(n)) /* it is no member, and would answer watches and local reads from a stale store */
-        reply(c, token, STATUS_NOT_LEADER, NODE_NONE, bytes_of(NULL, 0), 0);
+        reply(c, token, STATUS_NOT_LEADER, NODE_NONE, bytes_of(nullptr, 0), 0);
     else
         recorder_input(n->recorder,
                        (struct record){RECORD_REQUEST, .now_ns = node_now(n), .number = request_new(c, token),
@@ -92,7 +92,7 @@ static void on_request(struct client *c, struct bytes payload) {
 static void on_change(struct client *c, struct bytes payload) {
     struct node *n = c->node;
     struct member_change change;
-    struct error why = {{0}};
+    struct error why = {};
     uint64_t token;
     if (!wire_change_decode(payload, &token, &change)) {
         node_client_close(c);
@@ -122,7 +122,7 @@ void clients_send_members(struct node *n) {
 }
 
 static void send_status(struct client *c, const struct wire_status *s) {
-    struct buffer frame = {0};
+    struct buffer frame = {};
     wire_status_append(&frame, s);
     struct bytes payload = bytes_of(frame.data + WIRE_HEADER_BYTES, frame.size - WIRE_HEADER_BYTES);
     channel_send(c->channel, WIRE_STATUS, &payload, 1);
@@ -156,7 +156,7 @@ static const char *check_greeting(const struct client *c, uint64_t cluster, uint
         return "HELLO from a node with another protocol; --protocol must be the same on all nodes";
     if (to != n->o->self && (c->from_peers || to != NODE_NONE))
         return "HELLO for another node; --peers must list the addresses in the same order on all nodes";
-    return NULL;
+    return nullptr;
 }
 
 /* Returns false if it has refused the connection. */
@@ -226,7 +226,7 @@ static const char *check_members(const struct client *c, const struct wire_membe
     if (m->to_incarnation != n->config.incarnation) return "HELLO for another node that had this number and address";
     if (c->peer && (c->peer->place != m->from || c->peer->id.incarnation != m->id.incarnation))
         return "HELLO from another node than before on this connection";
-    return NULL;
+    return nullptr;
 }
 
 static void on_members(struct client *c, struct bytes payload) {
@@ -251,7 +251,7 @@ static void on_message(struct client *c, struct bytes payload) {
     n->speaker->heard_ns = node_now(n);
     recorder_input(n->recorder, (struct record){RECORD_MESSAGE, .now_ns = n->now_ns, .node = c->peer->place,
                                                 .incarnation = c->peer->id.incarnation, .bytes = payload});
-    n->speaker = NULL;
+    n->speaker = nullptr;
 }
 
 static void on_frame(void *ctx, struct channel *channel, enum wire_type type, struct bytes payload) {
@@ -285,10 +285,10 @@ static void on_frame(void *ctx, struct channel *channel, enum wire_type type, st
 
 static void forget_client(struct client *c) {
     struct node *n = c->node;
-    if (c->peer) c->peer->in = NULL;
-    if (n->control == c) n->control = NULL;
+    if (c->peer) c->peer->in = nullptr;
+    if (n->control == c) n->control = nullptr;
     n->callers_count -= c->from_peers;
-    n->clients[c->number % CONNECTIONS_MAX] = NULL;
+    n->clients[c->number % CONNECTIONS_MAX] = nullptr;
     n->clients_count--;
     if (n->clients_count - n->callers_count < n->clients_limit - n->clients_limit / 10) n->clients_full = false;
     free(c);
@@ -320,7 +320,7 @@ void node_client_close(struct client *c) {
     forget_client(c);
 }
 
-static const struct channel_events events = {on_frame, NULL, on_close};
+static const struct channel_events events = {on_frame, nullptr, on_close};
 
 /* Keepalive detects a vanished peer within a minute. Data for a slow reader waits in the node's bounded queue, because
  * kernel buffers could grow to megabytes each and starve the machine's TCP. */
@@ -345,7 +345,7 @@ static void refuse_client(struct node *n, int fd) {
 
 /* Peers send HELLO at once, so when there are too many callers, the one that has been silent longest is dropped. */
 static void make_room_for_caller(struct node *n) {
-    struct client *oldest = NULL;
+    struct client *oldest = nullptr;
     if (n->callers_count < CALLERS_MAX) return;
     for (uint32_t i = 0; i < CONNECTIONS_MAX; i++) {
         struct client *c = n->clients[i];
@@ -395,7 +395,7 @@ void clients_tick(struct node *n) {
 
 void clients_limit_memory(struct node *n) {
     while (n->hub.held_bytes > HELD_BYTES_MAX) {
-        struct client *worst = NULL;
+        struct client *worst = nullptr;
         for (uint32_t i = 0; i < CONNECTIONS_MAX; i++) {
             struct client *c = n->clients[i];
             if (!c || c->control || (c->from_peers && c->greeted)) continue;

@@ -91,7 +91,7 @@ static int replay_answer(struct interceptor *t, const struct disk_answer *a) {
     struct replay *r = (struct replay *)t;
     uint64_t number = t->disk_calls++, after = r->offset;
     struct record next;
-    int found = recording_next(r->file, &after, &next, NULL);
+    int found = recording_next(r->file, &after, &next, nullptr);
     bool ours = found == 1 && next.type == RECORD_DISK && next.number == number;
     if (!ours && !a->data) return 0;
     if (!ours) {
@@ -128,10 +128,10 @@ static int start(struct replay *r, const struct record *input, struct error *e) 
     out->starts++;
     out->self = input->config.self;
     *out->stopped = 0;
-    struct replica_env env = {r, NULL, env_send, env_timer, env_respond, env_fatal, env_observe, env_durable};
+    struct replica_env env = {r, nullptr, env_send, env_timer, env_respond, env_fatal, env_observe, env_durable};
     env.segment_bytes = input->segment_bytes;
     struct replica_env through = interceptor_env(&r->interceptor, &env);
-    struct error why = {{0}};
+    struct error why = {};
     replica_stop(r->replica);
     print_trace(r, "input %llu: n%u starts", (unsigned long long)out->inputs, out->self + 1u);
     if (replica_start(r->replica, &config, &through, input->now_ns, &why) == 0) return 0;
@@ -232,8 +232,8 @@ static int open_recording(struct replay *r, struct error *e) {
     copy_text(out->protocol, sizeof out->protocol, header.protocol);
     copy_text(out->mutant, sizeof out->mutant, header.bytes);
     r->protocol = protocol_find(out->protocol);
-    r->mutant = *out->mutant ? mutant_find(out->mutant) : NULL;
-    if (!r->protocol || variant_parse(r->protocol, NULL, out->protocol, r->settings, NULL))
+    r->mutant = *out->mutant ? mutant_find(out->mutant) : nullptr;
+    if (!r->protocol || variant_parse(r->protocol, nullptr, out->protocol, r->settings, nullptr))
         return error_set(e, "the recording uses the protocol \"%s\", which this harrow does not have", out->protocol);
     if (*out->mutant && !r->mutant)
         return error_set(e, "the recording uses the mutant \"%s\", which this harrow does not have", out->mutant);

@@ -35,7 +35,7 @@ struct replica *replica_new(const struct protocol *p, const struct mutant *m, co
     r->protocol = p;
     r->mutant = m;
     replica_resize(r, c);
-    r->fx.backlog = p->orders_all ? &r->backlog : NULL;
+    r->fx.backlog = p->orders_all ? &r->backlog : nullptr;
     r->fx.hash_received = byzantine_hash_received;
     r->fx.effect_of_copy = byzantine_effect_of_copy;
     r->fx.is_outdated = byzantine_is_outdated;
@@ -71,7 +71,7 @@ void replica_free(struct replica *r) {
 
 void replica_stop(struct replica *r) {
     if (r->wal) wal_close(r->wal);
-    r->wal = NULL;
+    r->wal = nullptr;
     r->running = false;
     reply_cache_clear(&r->replies);
 }
@@ -202,7 +202,7 @@ static void receive_snapshot(struct replica *r, const struct effect *e) {
     struct bytes data = bytes_of(r->receiving.data, r->receiving.size);
     snapshot_free(&s->content);
     s->content.data = r->receiving;
-    r->receiving = (struct buffer){0};
+    r->receiving = (struct buffer){};
     if (!snapshot_is_valid(&s->content, r->kv)) { /* before it is written, so that no restart finds an invalid one */
         stop_fatally(r, true, "a snapshot from another replica does not restore");
         return;
@@ -333,7 +333,7 @@ static int boot(struct replica *r, const struct wal_recovered *rec, uint64_t now
     sometimes(&r->fx, rec->snapshot_index, "a node recovered from a snapshot");
     r->protocol->start(r->state, &r->config, &d, now_ns, &r->fx);
     execute_all(r, true);
-    r->recovered = NULL;
+    r->recovered = nullptr;
     return 0;
 }
 
@@ -342,7 +342,7 @@ int replica_start(struct replica *r, const struct config *c, const struct replic
     assert(!r->wal);
     assert(c->nodes >= 1 && c->nodes <= MEMBERS_MAX && c->self < c->nodes);
     r->config = *c;
-    r->config.rules = r->mutant ? r->mutant->rules : NULL;
+    r->config.rules = r->mutant ? r->mutant->rules : nullptr;
     r->config.footprint = kv_footprint;
     r->config.rests_on_clock = kv_command_ends_lease;
     r->config.founders = config_founders(c);
@@ -368,7 +368,7 @@ int replica_start(struct replica *r, const struct config *c, const struct replic
         .pending_snapshots_max = REPLICA_PENDING_SNAPSHOTS_MAX,
         .bugs = {rules->ignore_sync_errors, rules->trust_page_cache, rules->refuse_torn_tail}};
     if (wal_open(env->disk, options, &r->wal, &rec, e) != WAL_OK) {
-        r->wal = NULL;
+        r->wal = nullptr;
         return -1;
     }
     int rc = boot(r, &rec, now_ns, e);
@@ -598,7 +598,7 @@ uint64_t replica_snapshot_hash(const struct replica *r, struct kv **trial) {
     if (!*trial) *trial = kv_new(kv_rules_of(r));
     kv_set_partial_order(*trial, !r->protocol->orders_all);
     kv_set_limits(*trial, &r->config.store);
-    return kv_snapshot_hash(*trial, snapshot_store(&r->taken.content), NULL);
+    return kv_snapshot_hash(*trial, snapshot_store(&r->taken.content), nullptr);
 }
 
 void replica_visit(const struct replica *r, const struct visitor *v) {
@@ -606,7 +606,7 @@ void replica_visit(const struct replica *r, const struct visitor *v) {
 }
 
 const char *replica_check(const struct replica *r) {
-    return r->running ? r->protocol->check(r->state) : NULL;
+    return r->running ? r->protocol->check(r->state) : nullptr;
 }
 
 const struct durable *replica_recovered(const struct replica *r) {

@@ -122,7 +122,7 @@ static void measure_check(const struct history *h, struct row_figures *f) {
     double times_ms[REPETITIONS], all = 0;
     uint32_t checks = 0;
     while (checks < REPETITIONS && all < TOTAL_MS_MAX) {
-        struct check_result r = {0};
+        struct check_result r = {};
         double begin = cpu_ms();
         checker_check(checker_find(f->row->check), h, &o, &r);
         all += times_ms[checks++] = cpu_ms() - begin;
@@ -139,16 +139,16 @@ static void measure_check(const struct history *h, struct row_figures *f) {
 /* Returns the history, or NULL with the error in f->detail. */
 static struct history *measure_read(struct row_figures *f) {
     double times_ms[REPETITIONS], all = 0;
-    struct history *h = NULL;
+    struct history *h = nullptr;
     while (f->parses < REPETITIONS && all < TOTAL_MS_MAX) {
-        struct error e = {{0}};
+        struct error e = {};
         history_free(h);
         h = history_new();
         double begin = cpu_ms();
-        if (history_import_file(f->path, FORMAT_JSONL, h, NULL, &e)) {
+        if (history_import_file(f->path, FORMAT_JSONL, h, nullptr, &e)) {
             snprintf(f->detail, sizeof f->detail, "%.190s", e.text);
             history_free(h);
-            return NULL;
+            return nullptr;
         }
         all += times_ms[f->parses++] = cpu_ms() - begin;
     }
@@ -159,7 +159,7 @@ static struct history *measure_read(struct row_figures *f) {
 /* Measures how long jansson would take to parse each line of the file. */
 static void measure_jansson(struct row_figures *f) {
     double times_ms[REPETITIONS];
-    char *line = NULL;
+    char *line = nullptr;
     size_t capacity = 0;
     FILE *in = fopen(f->path, "r");
     assert(in); /* it has just been read */
@@ -170,7 +170,7 @@ static void measure_jansson(struct row_figures *f) {
         double begin = cpu_ms();
         size_t bytes = 0;
         for (ssize_t size; bytes < JANSSON_BYTES && (size = getline(&line, &capacity, in)) > 0; bytes += (size_t)size)
-            json_decref(json_loadb(line, (size_t)size, 0, NULL));
+            json_decref(json_loadb(line, (size_t)size, 0, nullptr));
         times_ms[i] = (cpu_ms() - begin) * file_bytes / (double)bytes;
     }
     f->jansson_ms = spread_of(times_ms, REPETITIONS).median;
@@ -205,7 +205,7 @@ static bool write_history_file(struct row_figures *f) {
 /* Calls `run` in a child process, so that each peak of memory is measured separately. Returns false on failure. */
 static bool run_in_child(bool (*run)(struct row_figures *), struct row_figures *f) {
     int status;
-    fflush(NULL);
+    fflush(nullptr);
     pid_t child = fork();
     if (child == 0) _exit(!run(f));
     return child > 0 && waitpid(child, &status, 0) == child && status == 0;
@@ -328,7 +328,7 @@ static void bench_row(struct cli *c, const struct row *row, bool stale, json_t *
 
 int bench_check(struct cli *c) {
     json_t *figures = json_object();
-    struct row_counts t = {0};
+    struct row_counts t = {};
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         bench_row(c, &rows[i], false, figures, &t);
         if (rows[i].with_stale) bench_row(c, &rows[i], true, figures, &t);

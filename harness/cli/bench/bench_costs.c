@@ -80,7 +80,7 @@ static int start_nodes(struct cluster *k, const char *protocol, struct error *e)
                               metrics,
                               "--election-timeout",
                               "2000",
-                              NULL};
+                              nullptr};
         struct process_options o = {argv, .directory = k->folder, .output = -1, .network = -1, .pass = -1};
         if (!(k->node[i] = process_start(&o, e))) return -1;
     }
@@ -89,8 +89,8 @@ static int start_nodes(struct cluster *k, const char *protocol, struct error *e)
 
 static double metric(const struct buffer *page, const char *name) {
     char *line = xformat("\nharrow_%s ", name);
-    const char *at = page->size ? strstr((const char *)page->data, line) : NULL;
-    double value = at ? strtod(at + strlen(line), NULL) : NAN;
+    const char *at = page->size ? strstr((const char *)page->data, line) : nullptr;
+    double value = at ? strtod(at + strlen(line), nullptr) : NAN;
     free(line);
     return value;
 }
@@ -98,7 +98,7 @@ static double metric(const struct buffer *page, const char *name) {
 static int read_totals(const struct cluster *k, uint32_t node, struct totals *out, struct error *e) {
     static const char request[] = "GET /metrics HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n";
     const struct sockaddr_in *a = &k->address[PORT_METRICS][node];
-    struct buffer page = {0};
+    struct buffer page = {};
     char chunk[4096];
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){.tv_sec = STARTS_WITHIN_S}, sizeof(struct timeval));
@@ -203,9 +203,9 @@ static void print_costs(const struct cli *c, const struct node_cost *all, const 
 }
 
 int bench_costs(struct cli *c) {
-    struct error e = {{0}};
+    struct error e = {};
     struct node_cost all[LOADS * NODES];
-    double costs[COSTS] = {0};
+    double costs[COSTS] = {};
     const char *protocol = cli_text(c, OPTION_TARGET, script_default_world()->target);
     char spec[1024]; /* there is no scenario, so all values go to the protocol; the last one counts */
     int name_size = (int)third_party_name_size(protocol);
@@ -218,7 +218,7 @@ int bench_costs(struct cli *c) {
     const struct protocol *p;
     const struct mutant *m;
     if (!target_get(protocol, &e) || target_find(protocol, "", &p, &m, &e)) return cli_fail(EXIT_USAGE, c, &e);
-    struct cluster k = {0};
+    struct cluster k = {};
     snprintf(k.folder, sizeof k.folder, "%s/harrow-XXXXXX", temporary_folder());
     if (!mkdtemp(k.folder)) return cli_usage(c, "cannot create %s: %s", k.folder, strerror(errno));
     uint64_t seconds = (cli_number(c, OPTION_FOR, 3 * NS_PER_S) + NS_PER_S - 1) / NS_PER_S;

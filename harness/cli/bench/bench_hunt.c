@@ -98,7 +98,7 @@ static bool is_selected(const struct cli *c, const struct mutant *m) {
 
 /* Adds the key "mutants" and the medians to `result`. Returns an exit status. */
 static int bench_planted_bugs(struct cli *c, json_t *result) {
-    struct error e = {{0}};
+    struct error e = {};
     struct source source;
     struct seed_range range = c->given[OPTION_SEEDS] ? c->seeds : (struct seed_range){1, 20};
     if (range.last > REPETITIONS_MAX)
@@ -110,10 +110,10 @@ static int bench_planted_bugs(struct cli *c, json_t *result) {
     for (size_t i = 0; mutant_at(i) && !status && !interrupt_count; i++) {
         c->given[OPTION_MUTANT] = mutant_at(i)->id;
         if (!is_selected(c, mutant_at(i))) continue;
-        struct run_options o = cli_source_options(&source, c, NULL);
+        struct run_options o = cli_source_options(&source, c, nullptr);
         status = target_load(o.target, &e) ? hunt_mutant(c, o, range, rows, &e) : EXIT_USAGE;
     }
-    c->given[OPTION_MUTANT] = NULL;
+    c->given[OPTION_MUTANT] = nullptr;
     json_object_set_new(result, "mutants", rows);
     scenario_source_free(&source);
     if (status) return cli_fail(status, c, &e);
@@ -123,8 +123,8 @@ static int bench_planted_bugs(struct cli *c, json_t *result) {
 }
 
 int bench_hunt(struct cli *c) {
-    struct error e = {{0}};
-    const struct target *t = c->given[OPTION_TARGET] ? target_get(bench_target_name(c), &e) : NULL;
+    struct error e = {};
+    const struct target *t = c->given[OPTION_TARGET] ? target_get(bench_target_name(c), &e) : nullptr;
     if (c->given[OPTION_TARGET] && !t) return cli_fail(EXIT_USAGE, c, &e);
     bool planted = !t || t->runs_in_process, real = t ? !planted : c->arguments_count == 1;
     if (!planted && c->arguments_count > 2) return cli_usage(c, "the hunt of a real system takes at most one scenario");

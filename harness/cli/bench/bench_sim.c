@@ -30,11 +30,11 @@ static int run_seeds_for(struct cli *c, struct runner *r, const char *scenario, 
                          struct error *e) {
     struct source source;
     if (cli_source_load(&source, scenario, e)) return EXIT_INTERNAL;
-    struct run_options o = cli_source_options(&source, c, NULL);
+    struct run_options o = cli_source_options(&source, c, nullptr);
     uint64_t start_ns = monotonic_ns(), now_ns = start_ns;
     o.output.skip_hash = true; /* a hunt skips the trace hash, too */
     double cpu_start = cpu_now_seconds();
-    int status = !target_load(o.target, e) || scenario_check(&o, NULL, e) ? EXIT_USAGE : 0;
+    int status = !target_load(o.target, e) || scenario_check(&o, nullptr, e) ? EXIT_USAGE : 0;
     for (o.seed = 1; !status && !interrupt_count && (o.seed <= 2 || now_ns - start_ns < wall_ns); o.seed++) {
         struct run_result result;
         status = runner_run(r, &o, &result, e) ? EXIT_INTERNAL : 0;
@@ -79,8 +79,8 @@ static json_t *sim_figures(const struct run_totals *flips, const struct run_tota
 }
 
 int bench_sim(struct cli *c) {
-    struct error e = {{0}};
-    struct run_totals flips = {0}, busy = {0};
+    struct error e = {};
+    struct run_totals flips = {}, busy = {};
     uint64_t wall_ns = cli_number(c, OPTION_FOR, DURATION_DEFAULT_NS);
     struct runner *r = runner_new();
     int status = run_seeds_for(c, r, "harness/cli/bench/link-flips.lua", wall_ns, &flips, &e);

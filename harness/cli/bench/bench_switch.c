@@ -57,7 +57,7 @@ static void *echo_bytes(void *argument) {
     char byte;
     while (recv(x->server_fd, &byte, 1, 0) == 1 && send(x->server_fd, &byte, 1, MSG_NOSIGNAL) == 1) {
     }
-    return NULL;
+    return nullptr;
 }
 
 static int connect_endpoints(struct test_network *x, struct error *e) {
@@ -67,7 +67,8 @@ static int connect_endpoints(struct test_network *x, struct error *e) {
     if (x->client_fd < 0) return -1;
     struct sockaddr_in a = network_address(&x->network, 1, PORT);
     if (listen(listener, 1) || connect(x->client_fd, (struct sockaddr *)&a, sizeof a) ||
-        (x->server_fd = accept(listener, NULL, NULL)) < 0 || pthread_create(&x->echo_thread, NULL, echo_bytes, x))
+        (x->server_fd = accept(listener, nullptr, nullptr)) < 0 ||
+        pthread_create(&x->echo_thread, nullptr, echo_bytes, x))
         return error_set(e, "cannot connect two namespaces over TCP: %s", strerror(errno));
     close(listener);
     setsockopt(x->client_fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
@@ -88,7 +89,7 @@ static int measure_pings(struct test_network *x, enum placement placement, struc
 
 static void close_network(struct test_network *x) {
     shutdown(x->server_fd, SHUT_RDWR);
-    pthread_join(x->echo_thread, NULL);
+    pthread_join(x->echo_thread, nullptr);
     close(x->client_fd);
     close(x->server_fd);
     network_free(&x->network);
@@ -138,18 +139,18 @@ static void *flood_receive(void *argument) {
     struct flood *f = argument;
     char data[BATCH_FRAMES][FLOOD_PAYLOAD_BYTES];
     struct iovec parts[BATCH_FRAMES];
-    struct mmsghdr messages[BATCH_FRAMES] = {0};
+    struct mmsghdr messages[BATCH_FRAMES] = {};
     for (size_t i = 0; i < BATCH_FRAMES; i++) {
         parts[i] = (struct iovec){data[i], sizeof data[i]};
         messages[i].msg_hdr = (struct msghdr){.msg_iov = &parts[i], .msg_iovlen = 1};
     }
     for (;;) {
         bool stopped = atomic_load(&f->stopped);
-        int got = recvmmsg(f->server_fd, messages, BATCH_FRAMES, MSG_DONTWAIT, NULL);
+        int got = recvmmsg(f->server_fd, messages, BATCH_FRAMES, MSG_DONTWAIT, nullptr);
         if (got > 0)
             f->received += (uint64_t)got;
         else if (stopped)
-            return NULL;
+            return nullptr;
         else
             usleep(POLL_INTERVAL_US);
     }
@@ -158,7 +159,7 @@ static void *flood_receive(void *argument) {
 static void flood_send(struct flood *f, uint64_t for_ns) {
     static char data[FLOOD_PAYLOAD_BYTES];
     struct iovec part = {data, sizeof data};
-    struct mmsghdr messages[BATCH_FRAMES] = {0};
+    struct mmsghdr messages[BATCH_FRAMES] = {};
     for (size_t i = 0; i < BATCH_FRAMES; i++) messages[i].msg_hdr = (struct msghdr){.msg_iov = &part, .msg_iovlen = 1};
     for (uint64_t start_ns = monotonic_ns(); monotonic_ns() - start_ns < for_ns;) {
         int sent = sendmmsg(f->client_fd, messages, BATCH_FRAMES, 0);
@@ -177,7 +178,7 @@ static int measure_flood(const struct test_network *x, struct net_switch *s, str
     struct switch_lateness before, after;
     struct link_counters link;
     pthread_t receiver;
-    if (connect(f->client_fd, (struct sockaddr *)&a, sizeof a) || pthread_create(&receiver, NULL, flood_receive, f))
+    if (connect(f->client_fd, (struct sockaddr *)&a, sizeof a) || pthread_create(&receiver, nullptr, flood_receive, f))
         return error_set(e, "cannot send a flood of frames: %s", strerror(errno));
     switch_lateness(s, &before);
     uint64_t start_ns = monotonic_ns();
@@ -186,7 +187,7 @@ static int measure_flood(const struct test_network *x, struct net_switch *s, str
     f->seconds = (double)(monotonic_ns() - start_ns) / 1e9;
     switch_lateness(s, &after);
     atomic_store(&f->stopped, true);
-    pthread_join(receiver, NULL);
+    pthread_join(receiver, nullptr);
     f->forwarded = after.frames - before.frames;
     f->kernel_dropped = after.kernel_dropped - before.kernel_dropped;
     f->cpu_us_per_frame = f->forwarded ? (double)(after.cpu_ns - before.cpu_ns) / 1e3 / (double)f->forwarded : 0;
@@ -199,7 +200,7 @@ static int measure_delay(const struct test_network *x, struct net_switch *s, str
                          struct error *e) {
     uint32_t links[ENDPOINTS_MAX] = {2};
     int fd = network_socket(&x->network, 0, SOCK_DGRAM, 0, e);
-    uint32_t rule = fd < 0 ? 0 : switch_rule_add(s, links, &(struct link_condition){.delay_ns = DELAY_NS}, NULL, e);
+    uint32_t rule = fd < 0 ? 0 : switch_rule_add(s, links, &(struct link_condition){.delay_ns = DELAY_NS}, nullptr, e);
     if (!rule) return -1;
     struct sockaddr_in a = network_address(&x->network, 1, PORT + 1);
     for (int i = 0; i < DELAYED_FRAMES; i++) {
@@ -231,7 +232,7 @@ static void add_rtt_figures(json_t *figures, struct test_network *bridge, struct
 
 static int measure_networks(struct test_network *bridge, struct test_network *switched, struct net_switch *s,
                             json_t *figures, struct error *e) {
-    struct flood f = {0};
+    struct flood f = {};
     struct switch_lateness late;
     bool two;
     if (measure_round_trips(bridge, switched, &two, e) || measure_flood(switched, s, &f, e) ||
@@ -266,7 +267,7 @@ static int run_benchmark(json_t *figures, struct error *e) {
 }
 
 int bench_switch(struct cli *c) {
-    struct error e = {{0}};
+    struct error e = {};
     json_t *figures = json_object();
     if (namespaces_enter(&e) || run_benchmark(figures, &e)) {
         json_decref(figures);

@@ -51,7 +51,7 @@ static int run_trial(struct cli *c, struct trial *t, struct error *e) {
     o.seed = 1;
     o.ends_by_itself = t->ends_by_itself;
     if (t->time_ns) o.time_ns = t->time_ns;
-    struct run_result result = {0};
+    struct run_result result = {};
     int failed = prepare_process(&o, e) || !(o.rundb = cli_open_rundb(c, false, e));
     struct runner *r = runner_new();
     uint64_t before_ns = total_cpu_ns();
@@ -97,7 +97,7 @@ static json_t *measure_load(struct cli *c, const char *target, const char *mix, 
                       {{"clients", clients}, {"mix", mix}},
                       cli_number(c, OPTION_FOR, CASE_DEFAULT_NS),
                       .f = strcmp(mix, "put") == 0 ? OP_WRITE : OP_READ};
-    struct error e = {{0}};
+    struct error e = {};
     int failed = run_trial(c, &t, &e);
     fprintf(cli_out(c), "%-6s %-4s %3s clients  ", target, mix, clients);
     if (failed) return not_measured(c, &e);
@@ -116,7 +116,7 @@ static json_t *measure_with_keys(struct cli *c, const char *target, uint32_t key
     snprintf(seconds, sizeof seconds, "%g", ns_to_seconds(time_ns));
     struct trial t = {"harness/cli/bench/data.lua", "local",      target, {{"count", count}, {"seconds", seconds}},
                       .ends_by_itself = true,       .f = OP_WRITE};
-    struct error e = {{0}};
+    struct error e = {};
     fflush(cli_out(c));
     int failed = interrupt_count ? error_set(&e, "interrupted") : run_trial(c, &t, &e);
     if (!failed && t.keys_filled != keys) failed = error_set(&e, "only %u keys were written", t.keys_filled);
@@ -189,7 +189,7 @@ int bench_local(struct cli *c) {
 
 int bench_third_party(struct cli *c) {
     static const char *const rates[] = {"10", "100"}, *const worlds[] = {"sim", "local"};
-    struct error e = {{0}};
+    struct error e = {};
     json_t *figures = json_object();
     FILE *out = cli_out(c);
     fprintf(out, "three nodes for ten seconds; CPU time of harrow and all nodes, median of %d runs\n", ROUNDS);

@@ -98,7 +98,7 @@ static void start_next_operation(struct load_client *c) {
 
 static void switch_node(struct load_client *c, uint32_t node, uint64_t pause_ns) {
     if (c->channel) channel_close(c->channel);
-    c->channel = NULL;
+    c->channel = nullptr;
     c->connected = c->waiting = c->served_other = false;
     c->node = node;
     c->retry_ns = uv_hrtime() + pause_ns;
@@ -157,7 +157,7 @@ static void on_frame(void *ctx, struct channel *channel, enum wire_type type, st
 
 static void on_close_of_one(void *ctx, struct channel *channel, const char *why, bool sent_all) {
     struct load_client *c = ctx;
-    c->to_all[route_of(c, channel)] = NULL;
+    c->to_all[route_of(c, channel)] = nullptr;
 }
 
 static bool send_to_all(struct load_client *c, const struct bytes parts[2]) {
@@ -168,7 +168,7 @@ static bool send_to_all(struct load_client *c, const struct bytes parts[2]) {
     EACH_PLACE(route, c->tally.awaited) {
         struct channel **channel = &c->to_all[route];
         if (!*channel &&
-            (*channel = channel_connect(&l->hub, &l->routes.given[route], SEND_QUEUE_BYTES_MAX, &of_one, c, NULL)))
+            (*channel = channel_connect(&l->hub, &l->routes.given[route], SEND_QUEUE_BYTES_MAX, &of_one, c, nullptr)))
             channel_send_client_hello(*channel, false);
         sent += *channel && channel_send(*channel, WIRE_REQUEST, parts, 2);
     }
@@ -190,10 +190,10 @@ static void on_close(void *ctx, struct channel *channel, const char *why, bool s
     struct load_client *c = ctx;
     struct load *l = c->load;
     if (channel == c->spare) {
-        c->spare = NULL;
+        c->spare = nullptr;
         return;
     }
-    c->channel = NULL;
+    c->channel = nullptr;
     l->out->lost += c->waiting;
     if (l->out->connects == 0 && !*l->error.text) error_set(&l->error, "cannot connect to any node: %s", why);
     switch_node(c, kv_route_after(&l->routes, c->node, &c->turn), RETRY_MS * NS_PER_MS);
@@ -203,7 +203,7 @@ static const struct channel_events events = {.on_frame = on_frame, .on_connect =
 
 static void connect_client(struct load_client *c) {
     struct load *l = c->load;
-    struct error e = {{0}};
+    struct error e = {};
     struct sockaddr_in to = kv_route_address(&l->routes, c->node);
     c->retry_ns = 0;
     c->sent_ns = uv_hrtime();
@@ -220,7 +220,7 @@ static void stop_load(struct load *l) {
     for (uint32_t i = 0; i < l->o->clients; i++) {
         if (l->clients[i].channel) channel_close(l->clients[i].channel);
         if (l->clients[i].spare) channel_close(l->clients[i].spare);
-        l->clients[i].channel = l->clients[i].spare = NULL;
+        l->clients[i].channel = l->clients[i].spare = nullptr;
         for (uint32_t route = 0; route < MEMBERS_MAX; route++)
             if (l->clients[i].to_all[route]) channel_close(l->clients[i].to_all[route]);
     }
@@ -298,7 +298,7 @@ int kv_load_run(const struct kv_load_options *o, struct kv_load_result *out, str
     out->p99_ns = histogram_quantile(l.latencies, 990);
     out->p999_ns = histogram_quantile(l.latencies, 999);
     out->max_ns = l.latencies->max;
-    uv_close((uv_handle_t *)&l.tick, NULL);
+    uv_close((uv_handle_t *)&l.tick, nullptr);
     channel_hub_close_loop(&l.hub);
     for (uint32_t i = 0; i < o->clients; i++) buffer_free(&l.clients[i].command);
     free(l.clients);
@@ -343,7 +343,7 @@ int kv_bench(const struct kv_options *c, struct kv_cluster *k) {
     o.mix = strcmp(mix, "put") == 0 ? KV_LOAD_PUT : strcmp(mix, "get") == 0 ? KV_LOAD_GET : KV_LOAD_MIXED;
     catch_interrupts();
     struct kv_load_result r;
-    struct error e = {{0}};
+    struct error e = {};
     if (kv_load_run(&o, &r, &e)) {
         fprintf(stderr, "harrow kv: %s\n", e.text);
         return EXIT_UNKNOWN;

@@ -28,7 +28,7 @@ int kv_parse_integer(struct bytes text, int64_t *out) {
 }
 
 int kv_parse_positive(const char *text, uint64_t max, uint64_t *out) {
-    *out = strtoull(text, NULL, 10);
+    *out = strtoull(text, nullptr, 10);
     return text[strspn(text, "0123456789")] || *out < 1 || *out > max ? -1 : 0;
 }
 
@@ -43,7 +43,7 @@ int kv_parse_node(const char *text, uint8_t *place) {
 struct kv_op *kv_add_op(struct kv_command *to, struct kv_op op, struct error *e) {
     if (to->ops_count == KV_OPS_MAX) {
         error_set(e, "too long: a transaction can have at most %d comparisons and operations", KV_OPS_MAX - 1);
-        return NULL;
+        return nullptr;
     }
     to->ops[to->ops_count] = op;
     return &to->ops[to->ops_count++];
@@ -86,7 +86,7 @@ int kv_parse_op(struct kv_command *to, struct bytes verb, const struct bytes *wo
                              o->command, usage);
     }
     if (!kv_add_op(to, op, e)) return -1;
-    return !leased || kv_add_op(to, (struct kv_op){KV_ATTACH, op.key, bytes_value(words[2]), {0}}, e) ? 0 : -1;
+    return !leased || kv_add_op(to, (struct kv_op){KV_ATTACH, op.key, bytes_value(words[2]), {}}, e) ? 0 : -1;
 }
 
 static int print_answer(const struct kv_options *c, uint16_t f, const struct kv_result *r) {
@@ -111,7 +111,7 @@ static int print_answer(const struct kv_options *c, uint16_t f, const struct kv_
 }
 
 static int run_operation(const struct kv_options *c, struct kv_cluster *k) {
-    struct kv_command command = {0};
+    struct kv_command command = {};
     struct kv_result result;
     struct error e;
     struct bytes words[3];
@@ -140,8 +140,8 @@ static const struct {
 };
 
 const char *const *kv_verbs_after(const char *word) {
-    static const char *const of_member[] = {"list", "add", "promote", "remove", NULL};
-    static const char *const of_lease[] = {"grant", "revoke", "keep-alive", "list", NULL};
+    static const char *const of_member[] = {"list", "add", "promote", "remove", nullptr};
+    static const char *const of_lease[] = {"grant", "revoke", "keep-alive", "list", nullptr};
     static const char *first[OP_CUSTOM + sizeof verbs / sizeof *verbs + 1];
     size_t count = 0;
     if (strcmp(word, "member") == 0) return of_member;
@@ -166,7 +166,7 @@ static int run_verb(const struct kv_options *c, struct kv_cluster *k) {
 
 static int kv_main(const struct kv_options *c) {
     struct kv_cluster k;
-    struct error e = {{0}};
+    struct error e = {};
     int failed = kv_cluster_parse(&k, c->nodes, &e);
     k.timeout_ns = c->timeout_ns;
     k.deadline_ns = monotonic_ns() + k.timeout_ns;
@@ -184,7 +184,7 @@ int command_kv(struct cli *c) {
         .nodes = nodes && *nodes ? nodes : "127.0.0.1:7401",
         .timeout_ns = cli_number(c, OPTION_TIMEOUT, 5 * NS_PER_S),
         .json = c->json,
-        .learner = c->given[OPTION_LEARNER] != NULL,
+        .learner = c->given[OPTION_LEARNER] != nullptr,
         .lease = c->given[OPTION_LEASE],
         .limit = c->number[OPTION_LIMIT],
         .from_revision = (int64_t)cli_number(c, OPTION_REV, KV_FROM_NOW),

@@ -35,18 +35,18 @@ struct step {
     const char *passed, *fix;
 };
 
-static const struct step loads = {"loads", NULL, "the file is a target, and its system is installed",
+static const struct step loads = {"loads", nullptr, "the file is a target, and its system is installed",
                                   "Correct the file, or install the system."};
 static const struct step starts = {
-    "starts", NULL, "every node starts, and `ready` returns true",
+    "starts", nullptr, "every node starts, and `ready` returns true",
     "Read the node's log. `node` must run the program in the foreground, listening on node.address.\n"
     "`ready` must ask the same port, and return true once the node serves."};
 static const struct step serves = {
-    "serves", NULL, "a client connects and gets answers",
+    "serves", nullptr, "a client connects and gets answers",
     "`open` must return a connection, and `read` must return ok(nil) for a missing key.\n"
     "`shape` must name the right nodes in `serves`, and the right group for each key."};
 static const struct step program_serves = {
-    "serves", NULL, "a client program starts and gets answers",
+    "serves", nullptr, "a client program starts and gets answers",
     "The program must print {\"type\": \"ready\"}, and then one line of JSON for each request, with the value null\n"
     "for a missing key (docs/reference/target-file.md). Its standard error is in client1.log."};
 enum { KEY_OPERATIONS = 5 }; /* the first ones, which the model `kv` checks together */
@@ -83,41 +83,41 @@ static const struct broker_step { /* of two operations that take the place of a 
      "poll"},
 };
 static const struct step txn_steps = {
-    "steps", NULL, "every step in `steps` works",
+    "steps", nullptr, "every step in `steps` works",
     "List in `steps` only those that `txn` implements. For any other, it should return\n"
     "fail(\"wrong step N: REASON\") at once (docs/reference/target-file.md#transactions)."};
 static const struct step runs = {
-    "runs", NULL, "the nodes keep running; no request was sent, which would need `read` or `txn`",
+    "runs", nullptr, "the nodes keep running; no request was sent, which would need `read` or `txn`",
     "Read the node's log. A program that ends by design needs `may_exit`, or as a service `once = true`."};
-static const struct step own_tests = {"tests", NULL, "its tests pass without faults",
+static const struct step own_tests = {"tests", nullptr, "its tests pass without faults",
                                       "Read the output of the command that failed, and run it again as shown below."};
 static const struct step idle_restart = {
-    "restart", NULL, "a killed node is ready again",
+    "restart", nullptr, "a killed node is ready again",
     "A node starts again with the files that it has written, so its command must also work with them."};
 static const struct step restart = {
-    "restart", NULL, "a killed node is ready again, and no write is lost",
+    "restart", nullptr, "a killed node is ready again, and no write is lost",
     "`node` is called again with the old directory, so its command must also work there. Keep all data in\n"
     "node.folder. A write without an answer must return info. If all that holds, the system may have a bug."};
 static const struct step leader = {
-    "leader", NULL, "harrow finds the leader",
+    "leader", nullptr, "harrow finds the leader",
     "`leader` must return the number of the leading node, or `status` the role \"leader\" on that node.\n"
     "In a service with `failover`, another node must lead after the leader is killed."};
 static const struct step failover = {
-    "failover", NULL, NULL,
+    "failover", nullptr, nullptr,
     "The file promises that the others serve after any node is killed, paused or cut off. If n1 is a primary that\n"
     "nothing replaces, add `required = { 1 }` to the `shape`. If the system needs longer, say so in `failover`.\n"
     "Or else it has a bug."};
 static const struct step members = {
-    "members", NULL, "nodes join and leave",
+    "members", nullptr, "nodes join and leave",
     "`list_members` must return the committed members on every node, with a new `id` for each new node. `node`\n"
     "must join the cluster if node.joins is set. The functions that change a member must return retry while the\n"
     "system is not ready for the change (docs/reference/target-file.md)."};
 static const struct step repeats = {
-    "repeats", NULL, "the same seed gives the same run",
+    "repeats", nullptr, "the same seed gives the same run",
     "Run the command below with --repeat 2 to see the first difference. Nodes and clients must not use\n"
     "files outside of node.folder that change. Until then, failures cannot be replayed or shrunk."};
 static const struct step local = {
-    "local", NULL, "it also works in real time",
+    "local", nullptr, "it also works in real time",
     "`harrow doctor` shows whether this machine supports the local world. Programs take time to start\n"
     "there, so `ready` must not return true too early. --world sim leaves this step out."};
 
@@ -144,7 +144,7 @@ static bool has_stopped(const struct trial *t) {
 static void report(struct trial *t, const struct step *s, enum outcome outcome, const char *why) {
     FILE *out = cli_out(t->cli);
     bool bad = outcome >= UNKNOWN, ran = bad && t->runner;
-    char *command = ran ? run_replay_command(&t->options) : NULL;
+    char *command = ran ? run_replay_command(&t->options) : nullptr;
     const char *detail = outcome == PASSED ? s->passed : why;
     int first_line = (int)strcspn(detail, "\n");
     fprintf(out, "%-8s %-9s %.*s\n", outcome_names[outcome], s->name, first_line, detail);
@@ -157,7 +157,7 @@ static void report(struct trial *t, const struct step *s, enum outcome outcome, 
     fflush(out);
     json_array_append_new(t->steps,
                           json_pack("{s:s, s:s, s:o, s:o, s:o}", "step", s->name, "outcome", outcome_names[outcome],
-                                    "detail", json_text(detail), "fix", json_text_or_null(bad ? s->fix : NULL),
+                                    "detail", json_text(detail), "fix", json_text_or_null(bad ? s->fix : nullptr),
                                     "replay", json_text_or_null(command)));
     if (outcome > t->worst) t->worst = outcome;
     free(command);
@@ -191,7 +191,7 @@ static void set_wait(struct trial *t, const char *seconds) {
 /* Nodes may be ready before they have elected a leader. The later steps then wait for as long as the first answer took,
  * and half as long again, since elections vary. Call this after the step `serves`. */
 static void allow_for_slow_start(struct trial *t) {
-    uint64_t first_ns = first_success_ns(runner_history(t->runner), NULL);
+    uint64_t first_ns = first_success_ns(runner_history(t->runner), nullptr);
     if (first_ns <= PROMPT_ANSWER_NS || first_ns == UINT64_MAX) return;
     set_wait(t, text_printf("%.0f", ceil(1.5 * ns_to_seconds(first_ns))));
 }
@@ -226,7 +226,7 @@ static void judge_run(struct trial *t, const struct step *s) {
     else if (s == &own_tests && r->verdict == VERDICT_VALID && runner_history(t->runner)->count == 0)
         report(t, s, SKIPPED, "the target has no test commands (docs/reference/applications.md#test-commands)");
     else if (s != &own_tests && !s->function && !is_readable(t->target))
-        report(t, s, PASSED, NULL); /* the run is unknown for lack of requests, but the step is about the nodes */
+        report(t, s, PASSED, nullptr); /* the run is unknown for lack of requests, but the step is about the nodes */
     else if (s != &own_tests && first_success_ns(runner_history(t->runner), s->function) == UINT64_MAX)
         report(t, s, FAILED, "the operation never returned ok");
     else
@@ -252,7 +252,7 @@ static bool is_broker(const struct target *t, const struct broker_step *b) {
 static void try_txn_steps(struct trial *t) {
     if (has_stopped(t) || !t->target->steps) return;
     struct step_trial trial = run_try_steps(&t->options);
-    struct buffer text = {0};
+    struct buffer text = {};
     enum outcome outcome = trial.unanswered ? UNKNOWN : PASSED;
     if (t->target->assumes_steps || *trial.failure.text) {
         step_trial_describe(&trial, &text);
@@ -266,7 +266,7 @@ static void try_txn_steps(struct trial *t) {
     struct step step = txn_steps;
     if (text.size) step.passed = (const char *)text.data;
     struct runner *runner = t->runner;
-    t->runner = NULL; /* its last run is not the trial */
+    t->runner = nullptr; /* its last run is not the trial */
     if (!interrupt_count) report(t, &step, outcome, step.passed);
     t->runner = runner;
     buffer_free(&text);
@@ -306,17 +306,17 @@ static void try_operations(struct trial *t) {
     for (const struct step *s = operations; s < operations + sizeof operations / sizeof *operations; s++) {
         bool checkable = reads || strcmp(s->name, "txn") == 0;
         if (have_keys_passed && is_tried_with_keys(t->target, s)) {
-            report(t, s, PASSED, NULL);
+            report(t, s, PASSED, nullptr);
             continue;
         }
         try_step(t, s, s->name,
                  !target_has_operation(t->target, s->name) ? "the target has no such operation"
-                 : checkable                               ? NULL
+                 : checkable                               ? nullptr
                                                            : "its effect cannot be checked without `read`");
     }
     try_txn_steps(t);
     for (const struct broker_step *b = brokers; b < brokers + sizeof brokers / sizeof *brokers; b++)
-        if (is_broker(t->target, b)) try_step(t, &b->step, b->step.name, NULL);
+        if (is_broker(t->target, b)) try_step(t, &b->step, b->step.name, nullptr);
 
     const char *name;
     for (size_t i = 0; (name = third_party_operation(t->target->file, i)); i++)
@@ -352,17 +352,18 @@ static void try_repeating(struct trial *t) {
 static void report_rules(struct trial *t) {
     uint32_t named = t->target->promises.log_rules;
     char *advice = rule_advice(named, t->state_fields);
-    report(t, &(struct step){"rules", NULL, advice}, rules_active(named, t->state_fields) ? PASSED : SKIPPED, advice);
+    report(t, &(struct step){"rules", nullptr, advice}, rules_active(named, t->state_fields) ? PASSED : SKIPPED,
+           advice);
     free(advice);
 }
 
 /* The guesses are those from the last run. */
 static void report_shape(struct trial *t) {
-    struct buffer text = {0};
+    struct buffer text = {};
     if (runner_describe_shape(t->runner, &text))
         buffer_printf(&text, "\nEach run guesses anew. Declare the `shape` instead, for example: shape = { leaders = "
                              "\"one\", serves = \"all\" }");
-    report(t, &(struct step){"shape", NULL, (char *)text.data}, PASSED, NULL);
+    report(t, &(struct step){"shape", nullptr, (char *)text.data}, PASSED, nullptr);
     buffer_free(&text);
 }
 
@@ -390,7 +391,7 @@ static double measure_failover(struct trial *t, const char *fault) {
 
 /* `seconds` has the wait after each fault. The advice is for the slowest. */
 static void report_failover(struct trial *t, json_t *seconds) {
-    struct buffer text = {0};
+    struct buffer text = {};
     double longest_s = 0;
     const char *fault;
     json_t *wait;
@@ -406,7 +407,7 @@ static void report_failover(struct trial *t, json_t *seconds) {
         buffer_printf(&text,
                       "\nUntil you declare a limit, harrow allows %s s.\nAdd this to the target file: failover = %.0f,",
                       t->failover, advised_s);
-    report(t, &(struct step){failover.name, NULL, (char *)text.data}, PASSED, NULL);
+    report(t, &(struct step){failover.name, nullptr, (char *)text.data}, PASSED, nullptr);
     json_object_update_new(json_array_get(t->steps, json_array_size(t->steps) - 1),
                            json_pack("{s:O, s:f}", "seconds", seconds, "advised_seconds", advised_s));
     buffer_free(&text);
@@ -455,11 +456,11 @@ static void try_all_steps(struct trial *t) {
     if (!has_stopped(t)) allow_for_slow_start(t);
     if (third_party_operation(t->target->file, 0)) try_operations(t);
     if (target_supports(t->target, "tests")) {
-        try_step(t, &own_tests, own_tests.name, NULL);
+        try_step(t, &own_tests, own_tests.name, nullptr);
         t->lacks_load = t->result.is_idle;
     }
     try_step(t, is_readable(t->target) ? &restart : &idle_restart, restart.name,
-             can_restart(t) ? NULL : "the file lists \"restarts\" in `lacks`");
+             can_restart(t) ? nullptr : "the file lists \"restarts\" in `lacks`");
     try_repeating(t);
     if (!has_stopped(t) && !t->target->services.count) report_shape(t);
 
@@ -471,19 +472,19 @@ static void try_all_steps(struct trial *t) {
     try_step(t, &leader, leader.name,
              runner_has_no_leader(t->runner)   ? "the `shape` says that there is no leader"
              : !target_names_leader(t->target) ? "without `leader` or `status`, no fault can aim at the leader"
-                                               : NULL);
+                                               : nullptr);
     try_failover(t);
     if (!t->target->services.count)
         try_step(t, &members, members.name,
                  !t->target->changes_members ? "without `list_members`, no scenario can change the membership"
                  : mask_count(third_party_sizes(t->target->file)) == 1 ? "`sizes` leaves no room for another node"
-                                                                       : NULL);
+                                                                       : nullptr);
     if (!has_stopped(t)) report_rules(t);
 }
 
 static void try_local_world(struct trial *t) {
     t->options.world = WORLD_LOCAL;
-    try_step(t, &local, fullest_step(t), NULL);
+    try_step(t, &local, fullest_step(t), nullptr);
 }
 
 static int try_with_runner(struct trial *t, void (*steps)(struct trial *), struct error *e) {
@@ -500,7 +501,7 @@ static int try_with_runner(struct trial *t, void (*steps)(struct trial *), struc
 static int await_child(pid_t child) {
     int status;
     pid_t ended;
-    for (bool told = false; (ended = waitpid(child, &status, WNOHANG)) == 0; poll(NULL, 0, INTERRUPT_POLL_MS))
+    for (bool told = false; (ended = waitpid(child, &status, WNOHANG)) == 0; poll(nullptr, 0, INTERRUPT_POLL_MS))
         if (interrupt_count && !told) told = kill(child, SIGTERM) == 0;
     return ended == child && WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }
@@ -509,7 +510,7 @@ static int await_child(pid_t child) {
  * simulated steps. It exits with the worst outcome, and leaves the steps and then the wait in a file. */
 static int try_both_worlds(struct trial *t, struct error *e) {
     int file = memfd_create("steps", MFD_CLOEXEC);
-    fflush(NULL);
+    fflush(nullptr);
     pid_t child = file < 0 ? -1 : fork();
     if (child < 0) return error_set(e, "cannot start a process: %s", strerror(errno));
     if (child == 0) {
@@ -519,7 +520,7 @@ static int try_both_worlds(struct trial *t, struct error *e) {
     }
     int worst = await_child(child);
     json_decref(t->steps);
-    t->steps = lseek(file, 0, SEEK_SET) == 0 ? json_loadfd(file, 0, NULL) : NULL;
+    t->steps = lseek(file, 0, SEEK_SET) == 0 ? json_loadfd(file, 0, nullptr) : nullptr;
     close(file);
     if (worst < 0 || worst > (int)FAILED || !t->steps)
         return error_set(e, "the simulated steps ended without a result");
@@ -551,9 +552,9 @@ static int try_target(struct trial *t, struct source *source, const char *spec, 
     t->options.seed = cli_number(t->cli, OPTION_SEED, 1);
     t->options.steps.is_known = true; /* only try_txn_steps tries them */
     add_sets(t);
-    if (scenario_check(&t->options, NULL, e) || prepare_process(&t->options, e) || cli_check_rundb(t->cli, e))
+    if (scenario_check(&t->options, nullptr, e) || prepare_process(&t->options, e) || cli_check_rundb(t->cli, e))
         return -1;
-    report(t, &loads, PASSED, NULL);
+    report(t, &loads, PASSED, nullptr);
     catch_interrupts();
     return t->cli->given[OPTION_WORLD] ? try_with_runner(t, try_all_steps, e) : try_both_worlds(t, e);
 }
@@ -607,7 +608,7 @@ static void print_next_step(struct cli *c, const struct trial *t) {
 static int target_check(struct cli *c, const char *spec) {
     if (c->given[OPTION_IMAGE]) return cli_usage(c, "--image is for `target new`; write %s:image=IMAGE", spec);
     if (c->given[OPTION_CLIENT]) return cli_usage(c, "--client is for `target new`");
-    struct error e = {{0}};
+    struct error e = {};
     struct source source;
     if (cli_source_load(&source, SCENARIO, &e)) return cli_fail(EXIT_INTERNAL, c, &e);
     struct trial t = {.cli = c, .steps = json_array()};
@@ -628,7 +629,7 @@ static int target_check(struct cli *c, const char *spec) {
 static int new_project(struct cli *c, const char *folder, const char *name) {
     if (c->given[OPTION_IMAGE])
         return cli_usage(c, "--client writes a stand-in server, so leave out --image; add `image` to the file later");
-    struct error e = {{0}};
+    struct error e = {};
     const struct project_language *language = project_language(c->given[OPTION_CLIENT], &e);
     if (!language || project_write(folder, name, language, &e)) return cli_fail(EXIT_USAGE, c, &e);
 
@@ -649,7 +650,7 @@ static int target_new(struct cli *c, const char *argument) {
     size_t size = size_without_extension(argument, ".lua");
     char *stem = xformat("%.*s", (int)size, argument), *path = xformat("%s.lua", stem);
     const char *slash = strrchr(stem, '/'), *name = slash ? slash + 1 : stem;
-    struct error e = {{0}};
+    struct error e = {};
     int status = EXIT_VALID;
     if (strspn(name, "-.") || !*name || name[strspn(name, NAME_CHARACTERS)] || strlen(name) > NAME_BYTES_MAX) {
         status = cli_usage(c, "a target's name has up to %d letters, digits, '_', '-' and '.', as in my-store",

@@ -29,7 +29,7 @@ struct session {
 static void warn_if_different(const struct session *s) {
     const struct history *h = runner_history(s->runner);
     struct history *stored = history_new();
-    struct error e = {{0}};
+    struct error e = {};
     uint32_t op = 0;
     bool is_loaded = replay_load_history(s->replay, stored, &e) == 0;
     while (op < h->count && op < stored->count && h->invoke_ns[op] == stored->invoke_ns[op] &&
@@ -62,7 +62,7 @@ static size_t count_threads(const struct stopped_thread *threads, size_t count, 
  * that was running, and then the process with the most threads, since a server may have been started by a script. */
 static const struct stopped_thread *choose_thread(const struct session *s, const struct stopped_thread *threads,
                                                   size_t count) {
-    const struct stopped_thread *best = NULL;
+    const struct stopped_thread *best = nullptr;
     size_t best_rank = 0;
     for (const struct stopped_thread *t = threads; t < threads + count; t++) {
         size_t size = count_threads(threads, count, t->pid), rank = t->is_running ? SIZE_MAX : size;
@@ -83,7 +83,7 @@ static const struct stopped_thread *choose_thread(const struct session *s, const
 static int hand_over_process(struct session *s) {
     uint8_t node = s->until.node;
     size_t count = 0, kept = 0;
-    struct stopped_thread *all = node == NODE_NONE ? NULL : simulated_threads(s->stops.host, node, &count);
+    struct stopped_thread *all = node == NODE_NONE ? nullptr : simulated_threads(s->stops.host, node, &count);
     struct stopped_thread *threads = xcalloc(count + 1, sizeof *threads);
     const struct stopped_thread *first = choose_thread(s, all, count);
     if (first) threads[kept++] = *first;
@@ -161,12 +161,12 @@ static void on_step(void *ctx, const struct replica_step *step) {
     if (pid < 0) {
         error_set(&s->error, "cannot fork a process for the debugger");
     } else if (wants_core) {
-        waitpid(pid, NULL, 0);
+        waitpid(pid, nullptr, 0);
         end_run(s, save_core(s, step->node, &(struct stopped_thread){pid, pid, pid, pid, "harrow"}, 1));
     } else {
-        end_run(s, debugger_run(s->how->debugger, &(struct debuggee){pid, NULL, step->function}));
+        end_run(s, debugger_run(s->how->debugger, &(struct debuggee){pid, nullptr, step->function}));
     }
-    if (pid > 0 && kill(pid, SIGKILL) == 0) waitpid(pid, NULL, 0);
+    if (pid > 0 && kill(pid, SIGKILL) == 0) waitpid(pid, nullptr, 0);
 }
 
 /*| @term stop-points [commands/debugging]
@@ -211,7 +211,7 @@ static int set_stops(struct session *s, const struct run_info *info, struct run_
 int replay_debug(struct replay *r, const struct debug_options *how, struct error *e) {
     if (how->action == DEBUG_WITH_DEBUGGER && debugger_check(how->debugger, e)) return -1;
     struct session s = {r, how, how->until, .stops.ctx = &s, .runner = runner_new()};
-    struct run_result result = {0};
+    struct run_result result = {};
     struct run_options o = r->options;
     int failed = set_stops(&s, &r->info, &o, e) || runner_run(s.runner, &o, &result, e);
     if (s.is_fork) _exit(verdict_status(result.verdict));

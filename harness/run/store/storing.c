@@ -41,7 +41,7 @@ static char *safe_scenario_name(const char *scenario) {
 
 static char *utc_now(const char *format) {
     char text[64];
-    time_t now = time(NULL);
+    time_t now = time(nullptr);
     struct tm tm;
     gmtime_r(&now, &tm);
     size_t size = strftime(text, sizeof text, format, &tm);
@@ -88,12 +88,12 @@ static json_t *load_json(const struct scenario *s) {
     bool is_checked = false;
     for (const struct scenario_check *k = s->checks; k < s->checks + s->checks_count; k++)
         is_checked |= k->kind == CHECK_SERVICE && k->service.kind == SERVICE_THROUGHPUT_RECOVERS;
-    if (!is_checked && !s->surges.count) return NULL;
+    if (!is_checked && !s->surges.count) return nullptr;
 
     json_t *surges = json_array();
     for (const struct surge *x = s->surges.items; x < s->surges.items + s->surges.count; x++)
         json_array_append_new(surges, json_pack("{s:f, s:o*, s:f}", "from", ns_to_seconds(x->from_ns), "to",
-                                                x->to_ns == UINT64_MAX ? NULL : json_real(ns_to_seconds(x->to_ns)),
+                                                x->to_ns == UINT64_MAX ? nullptr : json_real(ns_to_seconds(x->to_ns)),
                                                 "factor", x->factor));
     return json_pack("{s:I, s:o}", "timeout_ns", (json_int_t)s->world.op_timeout_ns, "surges", surges);
 }
@@ -128,7 +128,7 @@ static char *options_json(const struct runner *r) {
     const struct run_options *o = r->options;
     json_t *sets = json_object();
     for (size_t i = 0; i < o->sets_count; i++) json_object_set_new(sets, o->sets[i].key, json_text(o->sets[i].value));
-    json_t *parameters = json_loads(r->scenario->options_json ? r->scenario->options_json : "{}", 0, NULL);
+    json_t *parameters = json_loads(r->scenario->options_json ? r->scenario->options_json : "{}", 0, nullptr);
     mask_parameters(parameters);
     const struct world_config *w = &r->scenario->world;
     json_t *regions = regions_json(&w->regions, w->nodes);
@@ -172,7 +172,7 @@ static char *options_json(const struct runner *r) {
     if (o->hosts.connect) json_object_set_new(root, "connect", json_text(o->hosts.connect));
     if (o->hosts.links) json_object_set_new(root, "links", json_text(o->hosts.links));
     json_object_set_new(root, "build", json_string(harrow_build));
-    char *text = root ? shorten_json_numbers(json_dumps(root, JSON_COMPACT)) : NULL;
+    char *text = root ? shorten_json_numbers(json_dumps(root, JSON_COMPACT)) : nullptr;
     json_decref(root);
     return text ? text : xstrdup("{}");
 }
@@ -201,11 +201,11 @@ static struct run_info make_run_row(const struct runner *r) {
 
 static void forget_row(struct runner *r) {
     run_info_free(&r->record->info);
-    r->record->info = (struct run_info){0};
+    r->record->info = (struct run_info){};
 }
 
 static bool is_taken(struct rundb *s, const char *run) {
-    struct run_info other = {0};
+    struct run_info other = {};
     bool taken = rundb_find(s, run, &other, &(struct error){""}) == 0;
     run_info_free(&other);
     return taken;
@@ -301,7 +301,7 @@ static void finish_row(struct runner *r, const char *state, const char *verdict,
 }
 
 static void write_report(struct runner *r, struct run_result *out) {
-    struct error warning = {{0}}, e = {{0}};
+    struct error warning = {}, e = {};
     char folder[4096];
     runner_free_for_report(r);
     if (out->verdict == VERDICT_INVALID && r->options->explain &&
@@ -342,7 +342,7 @@ static int store_notes(const struct runner *r, const struct notes *n, struct err
 /* The verdict does not rest on this file, so a failure is only a note. */
 void record_facts(const struct runner *r, const struct facts *f, struct run_result *out) {
     char folder[4096];
-    struct error e = {{0}};
+    struct error e = {};
     if (rundb_run_folder(r->options->rundb, r->record->info.run, folder, sizeof folder, &e) == 0) {
         char *path = xformat("%s/" FACTS_FILE, folder);
         (void)facts_store(f, path, &e);
@@ -356,7 +356,7 @@ void record_finish(struct runner *r, struct run_result *out) {
         if (r->record->failure.text[0]) run_add_unknown(out, "stored", r->record->failure.text);
         return;
     }
-    struct error note = {{0}}; /* the verdict does not rest on the metrics */
+    struct error note = {}; /* the verdict does not rest on the metrics */
     store_metrics(r, &note);
     notes_printf(&out->notes, NOTE_NOT_STORED, "%s", note.text);
 
@@ -371,7 +371,7 @@ void record_finish(struct runner *r, struct run_result *out) {
     struct report_input in = {&r->record->info, r->history, out->checks, out->checks_count, .nodes = out->nodes};
     out->outages = report_outages_text(&in);
     out->story = report_story(&in);
-    struct error e = {{0}};
+    struct error e = {};
     /* This write includes everything that an earlier one may have failed to store, so only its result matters. */
     struct check_row *rows = run_check_rows(out->checks, out->checks_count);
     int failed = rundb_finish(r->options->rundb, &r->record->info, r->history, rows, out->checks_count, &e);
@@ -403,7 +403,7 @@ void record_if_chosen(struct runner *r, const struct run_result *result) {
     if (!r->record->scratch) return;
     const struct run_keeper *keeper = r->options->keeper;
     bool is_final = !r->world->activity.never_ready; /* see try_plain_start */
-    struct rundb *chosen = is_final ? keeper->choose(keeper->ctx, result) : NULL;
+    struct rundb *chosen = is_final ? keeper->choose(keeper->ctx, result) : nullptr;
     r->world->discards_files = !chosen;
     if (!chosen) return;
 
@@ -417,7 +417,7 @@ void record_if_chosen(struct runner *r, const struct run_result *result) {
 
 void record_remove_scratch(struct runner *r) {
     if (r->record->scratch && unlink(r->record->scratch)) folder_remove(r->record->scratch);
-    r->record->scratch = NULL;
+    r->record->scratch = nullptr;
 }
 
 void record_discard(struct runner *r) {
@@ -430,7 +430,7 @@ void record_failed(struct runner *r, const char *detail) {
     if (!r->record->info.run) return;
     finish_row(r, "failed", "unknown", detail);
     struct error ignored; /* `detail` is the error to report */
-    (void)rundb_finish(r->options->rundb, &r->record->info, r->history, NULL, 0, &ignored);
+    (void)rundb_finish(r->options->rundb, &r->record->info, r->history, nullptr, 0, &ignored);
     forget_row(r);
 }
 
@@ -440,14 +440,14 @@ struct stored_options { /* memory that the restored run_options point to */
 };
 
 uint32_t run_info_nodes(const struct run_info *info) {
-    json_t *root = json_loads(info->options_json ? info->options_json : "{}", 0, NULL);
+    json_t *root = json_loads(info->options_json ? info->options_json : "{}", 0, nullptr);
     uint32_t nodes = (uint32_t)json_integer_at(root, "nodes");
     json_decref(root);
     return nodes;
 }
 
 uint64_t run_info_main_ns(const struct run_info *info) {
-    json_t *root = json_loads(info->options_json, 0, NULL);
+    json_t *root = json_loads(info->options_json, 0, nullptr);
     double time = json_number_at(root, "time_ns") / 1e9;
     if (time == 0) time = json_number_at(json_object_get(root, "parameters"), "time");
     json_decref(root);
@@ -459,7 +459,7 @@ struct stored_options *run_options_of(const struct run_info *info, struct run_op
     json_t *root = json_loads(info->options_json ? info->options_json : "", 0, &where);
     if (!root) {
         error_set(e, "the stored options of %s are damaged: %s", info->run, where.text);
-        return NULL;
+        return nullptr;
     }
     struct stored_options *s = xcalloc(1, sizeof *s);
     s->root = root;
@@ -477,7 +477,7 @@ struct stored_options *run_options_of(const struct run_info *info, struct run_op
         .revealed = {(json_integer_at(root, "spares") > json_integer_at(root, "twins") ? NEEDS_MEMBERS : 0) |
                          (uint32_t)json_integer_at(root, "revealed"),
                      (uint32_t)json_integer_at(root, "served_without_faults"),
-                     json_object_get(root, "revealed") != NULL},
+                     json_object_get(root, "revealed") != nullptr},
         .steps = {true, steps_of_json(json_object_get(root, "refused_steps"))},
         .sets = s->sets,
         .invariants = json_true_at(root, "invariants"),
@@ -506,7 +506,7 @@ void stored_options_free(struct stored_options *s) {
 
 /* `script` is NULL if the scenario no longer loads. Naming its models only adds strings to the history. */
 static int export_history(const char *folder, const struct history *h, const struct script *script, struct error *e) {
-    const struct scenario *s = script ? script_scenario(script) : &(struct scenario){0};
+    const struct scenario *s = script ? script_scenario(script) : &(struct scenario){};
     bool has_weak_reads = !s->target || target_supports(s->target, "stale_reads");
     struct run_models models = scenario_checks_models(s->checks, s->checks_count, has_weak_reads, (struct history *)h);
     char *path = xformat("%s/history.jsonl", folder);
@@ -520,9 +520,9 @@ static int export_history(const char *folder, const struct history *h, const str
 /* Runs up to 0.6.0 lack is_custom, so the names of the scenario's checks must tell. The caller frees the array. */
 static struct check_result *with_custom_marks(const struct check_result *checks, size_t count, const struct script *s) {
     struct check_result *out = xcalloc(count + 1, sizeof *out);
-    const struct scenario *k = s ? script_scenario(s) : NULL;
+    const struct scenario *k = s ? script_scenario(s) : nullptr;
     for (size_t i = 0; i < count; i++)
-        if ((out[i] = checks[i]).is_custom) k = NULL;
+        if ((out[i] = checks[i]).is_custom) k = nullptr;
     for (size_t i = 0; k && i < count; i++)
         for (const struct scenario_check *c = k->checks; c < k->checks + k->checks_count; c++)
             out[i].is_custom |= is_custom_check(c) && strcmp(c->name, out[i].name) == 0;
@@ -539,9 +539,9 @@ int run_write_report(struct rundb *s, const struct run_info *info, const struct 
     if (!stored) return -1;
     o.target = target_of(info->target);
     char *command = run_replay_command(&o);
-    struct script *script = run_load_script(&o, NULL);
+    struct script *script = run_load_script(&o, nullptr);
     struct check_result *marked = with_custom_marks(checks, checks_count, script);
-    char *doc = script && script_scenario(script)->doc ? xstrdup(script_scenario(script)->doc) : NULL;
+    char *doc = script && script_scenario(script)->doc ? xstrdup(script_scenario(script)->doc) : nullptr;
     if (doc) secrets_hide(doc, strlen(doc));
     struct report_input in = {
         .run = info,

@@ -41,9 +41,9 @@ static void move_trace(const char *from, const char *store, struct pool_report *
 
 bool hunt_store_run(const struct hunt *h, const char *cause, const volatile sig_atomic_t *interrupted,
                     struct pool_report *out) {
-    struct error e = {{0}};
+    struct error e = {};
     struct run_result result;
-    struct traced traced = {0};
+    struct traced traced = {};
     struct run_options o = h->options;
     o.seed = h->batch.seeds.first + out->index;
     o.cause = cause;
@@ -55,7 +55,7 @@ bool hunt_store_run(const struct hunt *h, const char *cause, const volatile sig_
     if (!o.rundb) fprintf(stderr, "harrow hunt: cannot store the failing run: %s\n", e.text);
 
     struct runner *runner = runner_new();
-    char *trace = !h->keep_going && o.rundb ? xformat("%s/trace-of-seed-%lu.txt", h->batch.store, o.seed) : NULL;
+    char *trace = !h->keep_going && o.rundb ? xformat("%s/trace-of-seed-%lu.txt", h->batch.store, o.seed) : nullptr;
     int status = trace ? run_traced(runner, &o, trace, &traced, &result, &e) : runner_run(runner, &o, &result, &e);
     bool complete = !status && !is_set(interrupted);
     if (status && !is_set(interrupted)) fprintf(stderr, "harrow hunt: cannot repeat seed %lu: %s\n", o.seed, e.text);
@@ -87,7 +87,7 @@ void hunt_take_second_run(const struct hunt *h, const struct pool_report *second
 void hunt_note_repeated(const struct hunt *h, const struct pool_report *r) {
     struct pool_report v;
     for (size_t i = 0; r->repeated && is_new_failure(r) && report_violation(r, i, &v); i++)
-        tally_count(h->repeated, CAUSES, v.cause, true, NULL);
+        tally_count(h->repeated, CAUSES, v.cause, true, nullptr);
 }
 
 /* Finds the first violation of the run whose cause has no stored run yet. */
@@ -134,7 +134,7 @@ static bool prefer_unwatched(const struct hunt *h, struct pool_report second, st
 
 static void remove_run(const struct hunt *h, struct pool_report *r) {
     struct error ignored; /* the run then only takes space */
-    struct rundb *s = *r->run ? rundb_open(h->batch.store, false, &ignored) : NULL;
+    struct rundb *s = *r->run ? rundb_open(h->batch.store, false, &ignored) : nullptr;
     if (s) (void)rundb_remove(s, r->run, &ignored);
     rundb_close(s);
     *r->run = 0;
@@ -146,9 +146,9 @@ static void store_if_first(const struct hunt *h, bool watched, const volatile si
     if (!is_new(h, CAUSES, r)) return;
     pool_announce(r, !watched);
     if (!is_first_with(h, CAUSES, r, interrupted) || !find_new_violation(h, r, &violation)) return;
-    if (!hunt_store_run(h, strcmp(violation.cause, r->cause) ? violation.cause : NULL, interrupted, &second)) return;
+    if (!hunt_store_run(h, strcmp(violation.cause, r->cause) ? violation.cause : nullptr, interrupted, &second)) return;
 
-    if (watched && !prefer_unwatched(h, second, r)) tally_count(h->repeated, BREAKPOINTS, HARMLESS, true, NULL);
+    if (watched && !prefer_unwatched(h, second, r)) tally_count(h->repeated, BREAKPOINTS, HARMLESS, true, nullptr);
     hunt_take_second_run(h, &second, r);
     if (!is_new_failure(r)) remove_run(h, r);
     hunt_note_repeated(h, r);
@@ -156,7 +156,7 @@ static void store_if_first(const struct hunt *h, bool watched, const volatile si
 
 /* Runs the seed again as the hunt would without coverage. Returns false if that run was not completed. */
 static bool run_plainly(const struct hunt *h, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
-    if (!worker_run(h->batch.store, &h->options, h->batch.seeds.first + out->index, interrupted, out, NULL))
+    if (!worker_run(h->batch.store, &h->options, h->batch.seeds.first + out->index, interrupted, out, nullptr))
         return false;
     add_known(worker_last_result(), out);
     return !*interrupted;
@@ -167,7 +167,7 @@ static void confirm_if_first(const struct hunt *h, const volatile sig_atomic_t *
     struct pool_report second = {.index = r->index};
     if (is_first_with(h, REASONS, r, interrupted) && run_plainly(h, interrupted, &second) &&
         !prefer_unwatched(h, second, r))
-        tally_count(h->repeated, REASONS, r->undecided, true, NULL);
+        tally_count(h->repeated, REASONS, r->undecided, true, nullptr);
 }
 
 /* Without a time limit, the hunt does this at its end, and only if no seed has failed. */
@@ -195,13 +195,13 @@ static struct rundb *choose_first_run(void *ctx, const struct run_result *result
     struct pool_report r = {.index = f->index};
     worker_describe(result, &r);
     add_known(result, &r);
-    if (!is_new_failure(&r) || *f->interrupted || !is_new(h, CAUSES, &r)) return NULL;
-    if (is_watched(h) && !tally_has(h->repeated, BREAKPOINTS, HARMLESS)) return NULL;
+    if (!is_new_failure(&r) || *f->interrupted || !is_new(h, CAUSES, &r)) return nullptr;
+    if (is_watched(h) && !tally_has(h->repeated, BREAKPOINTS, HARMLESS)) return nullptr;
 
     struct error e;
     pool_announce(&r, true);
-    if (!is_first_with(h, CAUSES, &r, f->interrupted)) return NULL;
-    if (tally_has(h->repeated, CAUSES, r.cause)) return NULL; /* a second run must follow the new cause */
+    if (!is_first_with(h, CAUSES, &r, f->interrupted)) return nullptr;
+    if (tally_has(h->repeated, CAUSES, r.cause)) return nullptr; /* a second run must follow the new cause */
     if (!(f->rundb = rundb_open(h->batch.store, false, &e)))
         fprintf(stderr, "harrow hunt: cannot store the failing run: %s\n", e.text);
     return f->rundb;
@@ -210,11 +210,11 @@ static struct rundb *choose_first_run(void *ctx, const struct run_result *result
 /* Like worker_run, but also stores the run if the hunt keeps first runs, and this one has a new cause. */
 static const struct history *run_first(const struct hunt *h, struct run_options o,
                                        const volatile sig_atomic_t *interrupted, struct pool_report *out) {
-    if (!h->scratch) return worker_run(h->batch.store, &o, o.seed, interrupted, out, NULL);
+    if (!h->scratch) return worker_run(h->batch.store, &o, o.seed, interrupted, out, nullptr);
     char *scratch = xformat("%s/%lu", h->scratch, o.seed);
     struct first_run first = {h, out->index, interrupted};
     o.keeper = &(struct run_keeper){scratch, choose_first_run, &first, h->with_reports};
-    const struct history *history = worker_run(h->batch.store, &o, o.seed, interrupted, out, NULL);
+    const struct history *history = worker_run(h->batch.store, &o, o.seed, interrupted, out, nullptr);
     out->repeated = history && first.rundb;
     rundb_close(first.rundb);
     free(scratch);
@@ -241,9 +241,9 @@ static void store_failed_start(const struct hunt *h, const volatile sig_atomic_t
     if (h->batch.real_time || !h->stores_causes || *interrupted) return;
     const char *cause = *out->cause ? out->cause : out->check;
     if (h->keep_going && out->index && tally_has(h->repeated, STARTS, cause)) return;
-    tally_count(h->repeated, STARTS, cause, true, NULL);
+    tally_count(h->repeated, STARTS, cause, true, nullptr);
     o.report = true;
-    worker_run(h->batch.store, &o, h->batch.seeds.first + out->index, interrupted, &second, NULL);
+    worker_run(h->batch.store, &o, h->batch.seeds.first + out->index, interrupted, &second, nullptr);
     if (second.failed_start && !*interrupted) *out = second;
 }
 
@@ -267,7 +267,7 @@ void hunt_run_seed(void *hunt, uint64_t index, const volatile sig_atomic_t *inte
     if (out->failed_start && !out->known && !out->interrupted && o.target->file) {
         store_failed_start(h, interrupted, out);
         out->refused = true; /* the other seeds would fare no better */
-        history = NULL;
+        history = nullptr;
     }
 
     /* An interrupted run is not the run of its seed, so it is compared with no other. If --for has cut it, it counts
@@ -275,7 +275,7 @@ void hunt_run_seed(void *hunt, uint64_t index, const volatile sig_atomic_t *inte
     bool is_cut = *interrupted && out->verdict != VERDICT_VALID;
     if (is_cut && pool_is_overdue() && !h->batch.real_time) out->interrupted = true;
     if (history && h->with_moments && !out->interrupted) {
-        json_t *log = h->batch.shard ? h->batch.shard->detail = json_array() : NULL;
+        json_t *log = h->batch.shard ? h->batch.shard->detail = json_array() : nullptr;
         coverage_add(h->coverage, history, out->workload, out->verdict, log);
         coverage_add_application(h->coverage, worker_last_result(), log);
     }

@@ -52,7 +52,7 @@ static size_t count_keys_with_files(const char *folder, json_t *tests) {
  * file: the working directory, the file's folder, or one of its ancestors. */
 static char *baseline_folder(const char *path, json_t *baseline) {
     json_t *tests = json_object_get(baseline, "tests");
-    char *own = absolute_folder_of(path), *best = NULL;
+    char *own = absolute_folder_of(path), *best = nullptr;
     if (!own) own = xstrdup("/");
     if (json_object_get(baseline, "format") || !(best = absolute_folder_of("."))) return own;
     size_t most = count_keys_with_files(best, tests);
@@ -144,7 +144,7 @@ int baseline_load(struct suite *s, struct error *e) {
 static double round_as_stored(double figure) {
     char text[32];
     snprintf(text, sizeof text, "%.9g", figure);
-    return strtod(text, NULL);
+    return strtod(text, nullptr);
 }
 
 static bool can_have_baseline(const struct test *t) {
@@ -246,7 +246,7 @@ static json_t *cells_to_record(json_t *column) {
  * figures does not depend on the workers either. */
 static void collect_figures(struct test *t) {
     size_t runs = MIN(t->results_count, FIGURE_VALUES_MAX);
-    struct threshold shared = {0};
+    struct threshold shared = {};
     for (size_t run = 0; run < runs; run++)
         if (t->results[run].outcome == OUTCOME_VALID) shared = threshold_of_both(shared, t->metrics[run].threshold);
     t->late_after_ns = shared.ns;
@@ -352,18 +352,18 @@ static double percent_worse(const json_t *row, double before, double now) {
 static const char *judge_change(const struct contrast *c, const json_t *row, const struct figure_values *before,
                                 const struct figure_values *now, enum verdict *verdict) {
     if (!before->count && !before->unreadable)
-        return now->count >= RANK_VALUES_MIN && is_of_this_model(c->known) ? "new" : NULL;
+        return now->count >= RANK_VALUES_MIN && is_of_this_model(c->known) ? "new" : nullptr;
     if (!before->count || (before->count >= RANK_VALUES_MIN && !now->count)) {
         *verdict = VERDICT_UNKNOWN;
         return before->count ? "unmeasured" : "unreadable";
     }
-    if (!now->count) return NULL;
+    if (!now->count) return nullptr;
 
     double least = c->tolerance + 1e-6;
     double distance =
         (is_percentage(row) ? -1 : 1) * rank_distance(now->items, now->count, before->items, before->count);
     if (percent_worse(row, now->median, before->median) > least && -distance >= SIGNIFICANCE_MIN) return "better";
-    if (!(percent_worse(row, before->median, now->median) > least)) return NULL;
+    if (!(percent_worse(row, before->median, now->median) > least)) return nullptr;
     if (distance < SIGNIFICANCE_MIN && MIN(now->count, before->count) >= RANK_VALUES_MIN) return "noise";
     *verdict = distance < SIGNIFICANCE_MIN ? VERDICT_UNKNOWN : VERDICT_INVALID;
     return *verdict == VERDICT_INVALID ? "regression" : "undecided";
@@ -373,12 +373,12 @@ static const char *judge_change(const struct contrast *c, const json_t *row, con
 static void compare_row(struct contrast *c, json_t *row, struct figure_values before, struct figure_values now) {
     enum verdict verdict = VERDICT_VALID;
     bool is_comparable = !c->has_other_deadline || !(is_percentage(row) || has_text(row, "metric", "longest_outage"));
-    const char *state = is_comparable ? judge_change(c, row, &before, &now, &verdict) : NULL;
+    const char *state = is_comparable ? judge_change(c, row, &before, &now, &verdict) : nullptr;
     if (state || before.unreadable) {
         json_object_update_new(row,
                                json_pack("{s:s*, s:o*, s:o*, s:i}", "state", state, "before",
-                                         before.count ? json_real(before.median) : NULL, "now",
-                                         now.count ? json_real(now.median) : NULL, "unreadable", before.unreadable));
+                                         before.count ? json_real(before.median) : nullptr, "now",
+                                         now.count ? json_real(now.median) : nullptr, "unreadable", before.unreadable));
         json_array_append(json_object_get(c->t->changes, "rows"), row);
     }
 
@@ -405,7 +405,7 @@ static const json_t *find_cell(const json_t *cells, const json_t *row) {
         while (same < 4 && has_text(json_array_get(cells, i), keys[same], json_text_at(row, keys[same]))) same++;
         if (same == 4) return json_array_get(cells, i);
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Returns false if the cell is too rare to be compared. */
@@ -492,7 +492,7 @@ static void compare_whole_run(struct contrast *c) {
 
 static void name_uncompared(const json_t *known, struct test *t) {
     static const char *const words[KEY_FIGURES] = {"p50", "p99", "availability", "failover"};
-    struct buffer names = {0};
+    struct buffer names = {};
     for (size_t i = 0; i < KEY_FIGURES; i++) {
         struct compare_row row = compare_key_figure(i);
         bool exists = json_object_get(known, row.metric) || json_object_get(t->figures, row.metric);
@@ -542,7 +542,7 @@ static json_t *summary_of_baseline(const json_t *known) {
 }
 
 static void offer_typical_run(const struct suite *s, struct test *t, const json_t *known, uint32_t worse) {
-    struct error e = {{0}};
+    struct error e = {};
     json_t *before = summary_of_baseline(known);
     json_object_set_new(t->changes, "notes", result_text((char *)t->compared.data));
     json_object_set_new(before, "comparison", json_text(render_text("table.baseline.text", t->changes)));
@@ -555,7 +555,7 @@ static void offer_typical_run(const struct suite *s, struct test *t, const json_
             "the latencies are lower bounds: they count %lld operations of a typical run that got no answer\n",
             json_integer_at(all, "not_answered"));
     if (now) {
-        struct buffer command = {0};
+        struct buffer command = {};
         buffer_printf(&command, "harrow report");
         run_add_option(&command, "--latency", json_text_at(now, "run"));
         run_add_option(&command, "--out", s->batch.store);
@@ -612,8 +612,8 @@ static void compare_test(struct suite *s, struct test *t, const json_t *known) {
 }
 
 static json_t *record_test(const struct suite *s, struct test *t) {
-    struct error e = {{0}};
-    json_t *record = json_copy(t->figures), *typical = store_typical_run(s, t, ALL_FIGURES, NULL, &e);
+    struct error e = {};
+    json_t *record = json_copy(t->figures), *typical = store_typical_run(s, t, ALL_FIGURES, nullptr, &e);
     uint64_t valid = t->counts[OUTCOME_VALID];
     json_object_set(record, "table", t->cells);
     json_object_set_new(record, "model", json_integer(FIGURES_MODEL));
@@ -639,7 +639,7 @@ static json_t *record_test(const struct suite *s, struct test *t) {
 
 static void compare_or_record_test(struct suite *s, struct test *t, const char *key) {
     json_t *tests = json_object_get(s->baseline, "tests");
-    const json_t *known = s->updates_baseline ? NULL : json_object_get(tests, key);
+    const json_t *known = s->updates_baseline ? nullptr : json_object_get(tests, key);
     uint64_t valid = t->counts[OUTCOME_VALID];
     if (known && valid && is_outdated(known)) {
         t->uncompared = true;
@@ -666,7 +666,7 @@ static bool may_record(const struct suite *s, const char *folder) {
     const json_t *tests = json_object_get(s->baseline, "tests");
     bool may = s->updates_baseline || json_object_size(tests) == 0;
     for (size_t i = 0; i < s->count && !may; i++) {
-        char *key = can_have_baseline(s->tests[i]) ? baseline_key(folder, s->baseline, s->tests[i]) : NULL;
+        char *key = can_have_baseline(s->tests[i]) ? baseline_key(folder, s->baseline, s->tests[i]) : nullptr;
         may = key && json_object_get(tests, key);
         free(key);
     }

@@ -29,7 +29,7 @@ static struct test *add_test(struct suite *s, const char *file, const char *erro
     *t = (struct test){.file = xstrdup(file),
                        .name = xstrdup(file),
                        .target = s->loading_for,
-                       .error = error ? xstrdup(error) : NULL,
+                       .error = error ? xstrdup(error) : nullptr,
                        .weight = 1,
                        .figures = json_object(),
                        .limits = json_object(),
@@ -50,10 +50,10 @@ static void choose_seeds(const struct suite *s, struct test *t) {
 
 /* Loads a scenario and adds it as a test. If `script` is not NULL, sets *script, which the caller frees. */
 static struct test *load_test(struct suite *s, const char *file, const struct run_request *r, struct script **script) {
-    struct error e = {{0}};
+    struct error e = {};
     struct source source;
     if (s->batch.load_source(&source, file, &e)) return add_test(s, file, e.text);
-    struct test *t = add_test(s, source.name, NULL);
+    struct test *t = add_test(s, source.name, nullptr);
     t->source = source;
     t->options = source_routed_options(&t->source, r);
     choose_seeds(s, t);
@@ -86,12 +86,12 @@ static void add_expectation(struct suite *s, struct test *t, const struct expect
         struct run_request with_mutant = s->batch.request;
         const struct protocol *p;
         with_mutant.options.mutant = m->id;
-        if (with_mutant.options.target && target_find(t->options.target->spec, m->id, &p, &m, NULL)) {
+        if (with_mutant.options.target && target_find(t->options.target->spec, m->id, &p, &m, nullptr)) {
             fprintf(stderr, "left out %s with %s: %s has no such mutant\n", t->file, x->mutant,
                     t->options.target->spec);
             return;
         }
-        struct test *planted = load_test(s, t->file, &with_mutant, NULL);
+        struct test *planted = load_test(s, t->file, &with_mutant, nullptr);
         free(planted->name);
         planted->name = xformat("%s with %s", t->file, x->mutant);
         planted->optional = t->optional;
@@ -121,7 +121,7 @@ static void test_free(struct test *t) {
 static char *need_of_refusal(const struct test *t, const struct pool_report *r) {
     capability_mask lacking = run_lacks(&t->options, t->options.target, r->refused_needs);
     if (lacking) return xstrdup(capability_first(lacking)->name);
-    return t->has_few_nodes && !r->failed_start ? xformat("at least %u nodes", USUAL_NODES_MIN) : NULL;
+    return t->has_few_nodes && !r->failed_start ? xformat("at least %u nodes", USUAL_NODES_MIN) : nullptr;
 }
 
 static bool skips_all_faults(const struct test *t, uint32_t needs) {
@@ -140,11 +140,11 @@ static char *unmet_need(const struct test *t, struct script *script) {
 /* Returns a setting that the scenario needs and the target lacks, as unmet_need does. If the scenario does not even
  * load without it, that is its own error, unless the command line has chosen the target. */
 static char *unmet_setting(const struct suite *s, const struct test *t, struct script *script) {
-    if (!t->options.target || !target_load(t->options.target, &(struct error){""})) return NULL;
-    if (t->error && !s->batch.request.options.target) return NULL;
-    char *of_failed_load = script ? NULL : run_lacked_setting(&t->options);
+    if (!t->options.target || !target_load(t->options.target, &(struct error){""})) return nullptr;
+    if (t->error && !s->batch.request.options.target) return nullptr;
+    char *of_failed_load = script ? nullptr : run_lacked_setting(&t->options);
     const char *name = script ? script_scenario(script)->lacked_setting : of_failed_load;
-    char *need = name ? xformat("a target with the setting `%s`", name) : NULL;
+    char *need = name ? xformat("a target with the setting `%s`", name) : nullptr;
     free(of_failed_load);
     return need;
 }
@@ -158,11 +158,11 @@ static char *unmet_size(const struct test *t) {
     o.sets_count = 0;
     for (size_t i = 0; i < t->options.sets_count; i++)
         if (strcmp(t->options.sets[i].key, "nodes") != 0) sets[o.sets_count++] = t->options.sets[i];
-    struct script *script = t->error && o.sets_count < t->options.sets_count ? run_load_script(&o, NULL) : NULL;
-    if (!script) return NULL;
+    struct script *script = t->error && o.sets_count < t->options.sets_count ? run_load_script(&o, nullptr) : nullptr;
+    if (!script) return nullptr;
 
     const struct world_config *w = &script_scenario(script)->world;
-    char *need = w->regions.count ? xformat("%u nodes for its regions", w->nodes - w->spares) : NULL;
+    char *need = w->regions.count ? xformat("%u nodes for its regions", w->nodes - w->spares) : nullptr;
     script_free(script);
     return need;
 }
@@ -174,7 +174,7 @@ static bool later_seed_can_run(const struct test *t) {
         struct run_options o = t->options;
         o.seed += n;
         struct script *script = run_load_script(&o, &(struct error){""});
-        char *need = script ? unmet_need(t, script) : NULL;
+        char *need = script ? unmet_need(t, script) : nullptr;
         can_run = script && !need;
         free(need);
         script_free(script);
@@ -198,24 +198,24 @@ static bool lacks_pinned_mutant(const struct test *t) {
     const struct mutant *m;
     const char *mutant = t->source.pinned.options.mutant;
     return t->target && mutant_find(mutant ? mutant : "") && strcmp(mutant, t->options.mutant) == 0 &&
-           target_find(t->target, mutant, &p, &m, NULL);
+           target_find(t->target, mutant, &p, &m, nullptr);
 }
 
 /* A collection of scenarios serves all targets. So unless a scenario was named, an unmet need is no reason to fail.
  * If the scenario loads, `required` gets its lua_bundle_list. It may be NULL. */
 static void add_file(struct suite *s, const char *file, bool is_named, struct buffer *required) {
-    struct script *script = NULL;
+    struct script *script = nullptr;
     struct test *t = load_test(s, file, &s->batch.request, &script);
     if (!is_named && lacks_pinned_mutant(t)) {
         leave_out(s, s->tests[--s->count], "the mutant that it pins");
         script_free(script);
         return;
     }
-    char *need = is_named || t->error ? NULL : unmet_need(t, script);
+    char *need = is_named || t->error ? nullptr : unmet_need(t, script);
     if (required && !t->error) lua_bundle_list(file, t->source.text, required);
     if (need && later_seed_can_run(t)) {
         free(need);
-        need = NULL;
+        need = nullptr;
     }
     if (!need && !is_named) need = unmet_setting(s, t, script);
     if (!need && !is_named) need = unmet_size(t);
@@ -263,10 +263,10 @@ static bool is_scenario(const FTSENT *file) {
 }
 
 static void add_folder(struct suite *s, const char *path) {
-    struct buffer required = {0};
+    struct buffer required = {};
     struct error e;
     size_t before = s->count, left_out = json_array_size(s->left_out);
-    FTS *tree = fts_open((char *[]){(char *)(uintptr_t)path, NULL}, FTS_LOGICAL | FTS_NOCHDIR, compare_entry_names);
+    FTS *tree = fts_open((char *[]){(char *)(uintptr_t)path, nullptr}, FTS_LOGICAL | FTS_NOCHDIR, compare_entry_names);
     for (FTSENT *entry; tree && (entry = fts_read(tree));) {
         if (entry->fts_info == FTS_D) {
             /* The Lua files beside a run database belong to runs, and are not tests. */
@@ -291,7 +291,7 @@ static void add_folder(struct suite *s, const char *path) {
 static void add_builtin_scenarios(struct suite *s) {
     size_t before = s->count;
     for (size_t i = 0; i < embedded_files_count; i++)
-        if (embedded_is_in(&embedded_files[i], "scenarios")) add_file(s, embedded_files[i].name, false, NULL);
+        if (embedded_is_in(&embedded_files[i], "scenarios")) add_file(s, embedded_files[i].name, false, nullptr);
     if (s->count == before) add_test(s, "scenarios", "no built-in scenario can run on this target; write one for it");
 }
 
@@ -303,7 +303,7 @@ static void add_argument(struct suite *s, const char *argument) {
     else if (!exists && (strcmp(argument, "scenarios") == 0 || strcmp(argument, "scenarios/") == 0))
         add_builtin_scenarios(s);
     else
-        add_file(s, argument, true, NULL);
+        add_file(s, argument, true, nullptr);
 }
 
 static void add_arguments(struct suite *s, const char *const *paths, size_t count) {
@@ -319,7 +319,7 @@ static int check_target(const struct suite *s, const char *name, struct error *e
     if (mutant_find(name)) return error_set(e, "%s is a mutant, not a target; use --mutant", name);
     if (!target_exists(name) && !target_get(name, e)) return -1;
     if (mutant && !mutant_find(mutant)) return error_no_such(e, "mutant", mutant, mutant_nearest(mutant));
-    if (mutant && target_find(name, mutant, &p, &m, NULL))
+    if (mutant && target_find(name, mutant, &p, &m, nullptr))
         return error_set(e, "there is no mutant \"%s\" of %s; `harrow mutants` lists them", mutant, name);
     return 0;
 }
@@ -345,9 +345,9 @@ static int add_arguments_for_each_target(struct suite *s, const char *const *pat
 
 /* Raises each test's weight, which is its share of the --for time, by one for each stored failure of its scenario. */
 static void set_weights(struct suite *s) {
-    struct run_info *runs = NULL;
+    struct run_info *runs = nullptr;
     size_t count = 0;
-    if (store_list_runs(s->batch.store, &runs, &count, NULL)) return;
+    if (store_list_runs(s->batch.store, &runs, &count, nullptr)) return;
     for (struct test **t = s->tests; t < s->tests + s->count; t++)
         for (size_t i = 0; i < count && !(*t)->error && (*t)->weight < TEST_WEIGHT_MAX; i++)
             (*t)->weight += strcmp(runs[i].verdict, "invalid") == 0 && strcmp(runs[i].scenario_path, (*t)->file) == 0;
@@ -459,14 +459,15 @@ static void store_failure(const struct suite *s, struct run_options o, const vol
     bool is_short = is_whole && failure->wall_seconds < SHORT_RUN_S;
     if (*interrupted > is_short) return;
 
-    struct pool_report stored = {0};
+    struct pool_report stored = {};
     o.report = true;
-    worker_run(s->batch.store, &o, o.seed, is_short ? NULL : interrupted, &stored, NULL);
+    worker_run(s->batch.store, &o, o.seed, is_short ? nullptr : interrupted, &stored, nullptr);
     if (stored.verdict == VERDICT_INVALID) memcpy(failure->run, stored.run, sizeof failure->run);
 }
 
 static void count_last_run(const struct suite *s, uint32_t test) {
-    json_t *detail = s->batch.shard ? s->batch.shard->detail = json_pack("{s:[], s:[]}", "exercises", "limits") : NULL;
+    json_t *detail =
+        s->batch.shard ? s->batch.shard->detail = json_pack("{s:[], s:[]}", "exercises", "limits") : nullptr;
     exercises_add_run(s, s->tests[test], worker_last_result(), json_object_get(detail, "exercises"));
     margins_send(s, test, worker_last_result(), json_object_get(detail, "limits"));
 }
@@ -482,7 +483,7 @@ static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *int
     if (s->stores || s->baseline)
         worker_measure(s->batch.store, &o, interrupted, out, &measured);
     else
-        worker_run(s->batch.store, &o, o.seed, interrupted, out, NULL);
+        worker_run(s->batch.store, &o, o.seed, interrupted, out, nullptr);
     if (!out->refused && !out->crashed && !out->interrupted) count_last_run(s, (uint32_t)(index >> 32));
     if (out->measured) baseline_share_run(t, (uint32_t)index, &measured);
     /* Count the time before the report is written. Otherwise, a failing test would get fewer seeds. */
@@ -528,11 +529,11 @@ static void on_report(void *ctx, const struct pool_report *r) {
     margins_receive(s);
     while (t->results_count <= (uint32_t)r->index) {
         ARRAY_ROOM(t->results, t->results_count, t->results_capacity);
-        t->results[t->results_count++] = (struct seed_result){0};
+        t->results[t->results_count++] = (struct seed_result){};
     }
     t->results[(uint32_t)r->index] =
         outcome == OUTCOME_VALID
-            ? (struct seed_result){outcome, r->wall_seconds, .run = *r->run ? xstrdup(r->run) : NULL}
+            ? (struct seed_result){outcome, r->wall_seconds, .run = *r->run ? xstrdup(r->run) : nullptr}
             : (struct seed_result){outcome,         r->wall_seconds, xstrdup(r->check),
                                    xstrdup(r->why), xstrdup(r->run), .broke_invariant = *r->invariant};
     if (outcome == OUTCOME_INVALID) t->results[(uint32_t)r->index].causes = causes_of(r);

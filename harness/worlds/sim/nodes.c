@@ -79,7 +79,7 @@ static void env_send(void *ctx, uint8_t to, uint8_t message_kind, struct bytes b
     s->counters.message_bytes += bytes.size;
     count_message(s, n->id, bytes.size);
     if (!n->has_costs && network_drops(s, n->id, to, message_kind)) {
-        if (checks_reads(s)) reads_observe_send(&s->reads, n->id, to, bytes, &(struct read_note){0});
+        if (checks_reads(s)) reads_observe_send(&s->reads, n->id, to, bytes, &(struct read_note){});
         return;
     }
     uint32_t id = frame_new(s, bytes);
@@ -128,7 +128,7 @@ static void env_respond(void *ctx, uint64_t token, enum status status, uint8_t l
 /* A process that ends by itself has finished its last step. */
 static void node_exit(struct sim_node *n) {
     processor_flush(n);
-    node_crash(n, NULL);
+    node_crash(n, nullptr);
 }
 
 static void env_fatal(void *ctx, bool assertion, const char *reason) {
@@ -150,7 +150,7 @@ NEVER_INLINE static void observe_slow_path(struct sim_node *n, const struct effe
     if (s->config.invariants) oracle_effect(s->oracle, n->id, e);
     if (e->kind == EFFECT_ROLE)
         world_sample(&s->world, (struct sample){.kind = SAMPLE_ROLE, .node = n->id, .role = e->role, .term = e->term},
-                     NULL);
+                     nullptr);
     if (world_is_traced(&s->world)) trace_effect(s, n->id, e);
 }
 
@@ -281,7 +281,7 @@ void node_reset(struct sim *s, uint8_t id) {
     prng_seed(&n->disk_prng, s->config.seed, STREAM_DISK + (uint64_t)id);
     prng_seed(&n->sync_prng, s->config.seed, STREAM_SYNC + (uint64_t)id);
     n->up = n->stopping = n->paused = n->lost_power = false;
-    n->faults = (struct node_condition){0};
+    n->faults = (struct node_condition){};
     n->has_costs = world_has_costs(&s->config);
     processor_reset(&n->processor);
     n->generation = n->incarnation = 0;
@@ -303,7 +303,7 @@ void node_start_soon(struct sim_node *n) {
 }
 
 static void record_sample(struct sim_node *n, enum sample_kind kind) {
-    world_sample(&n->sim->world, (struct sample){.kind = (uint8_t)kind, .node = n->id}, NULL);
+    world_sample(&n->sim->world, (struct sample){.kind = (uint8_t)kind, .node = n->id}, nullptr);
 }
 
 static void trace_boot(const struct sim_node *n, uint8_t identity) {
@@ -341,7 +341,7 @@ void node_boot(struct sim_node *n) {
     if (n->has_costs) env.unobserved.kinds &= ~(1u << EFFECT_APPLY | 1u << EFFECT_READ_READY);
     struct config c = replica_config(s, n->id);
     c.seed = hash_mix(c.seed, n->generation);
-    struct error e = {0};
+    struct error e = {};
     if (world_is_traced(&s->world)) trace_boot(n, c.self);
     s->booting = s->config.invariants;
     n->up = true;

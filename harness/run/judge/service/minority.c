@@ -45,9 +45,9 @@ static bool is_write(const struct history *h, const struct request *r) {
 
 static struct minority_writes count_writes(const struct timeline *t) {
     const struct service_facts *s = &t->facts->service;
-    struct minority_writes n = {0};
-    struct roles roles = {0};
-    struct request_cursor cursor = {0};
+    struct minority_writes n = {};
+    struct roles roles = {};
+    struct request_cursor cursor = {};
     for (const struct request *r; (r = next_sent_request(s, &cursor));) {
         if (!is_write(t->facts->history, r) || !is_for_subject(t->subject, r)) continue;
         uint32_t minorities = lasting_minorities(t, r->sent_ns, r->sent_ns);
@@ -95,7 +95,7 @@ static void report_avoided_minority(const struct facts *f, size_t writes, struct
  * other nodes. */
 void judge_minority_refuses(const struct timeline *t, const struct service_check *k, struct check_result *out) {
     struct minority_writes n = count_writes(t);
-    assert((n.first != NULL) == (n.acknowledged.least > 0));
+    assert((n.first != nullptr) == (n.acknowledged.least > 0));
     result_decide(out, count_measurement(n.acknowledged, 0, "writes"), JUDGED(n.asked, "writes"));
     if (n.first) {
         const struct request *r = n.first;
@@ -144,7 +144,7 @@ static bool client_stayed(const struct service_facts *s, uint8_t node, uint64_t 
 }
 
 bool clients_left_minorities(const struct facts *f) {
-    struct subject subject = subject_of(f, &(struct service_check){SERVICE_MINORITY_REFUSES}, NULL);
+    struct subject subject = subject_of(f, &(struct service_check){SERVICE_MINORITY_REFUSES}, nullptr);
     struct timeline t = timeline_of(f, &subject, 0);
     bool was_cut = false, stayed = false;
     for (uint8_t node = 0; node < f->nodes; node++) {

@@ -45,7 +45,7 @@ bool namespaces_inside(void) {
 }
 
 const char *namespaces_skipped(void) {
-    return *why_skipped.text ? why_skipped.text : NULL;
+    return *why_skipped.text ? why_skipped.text : nullptr;
 }
 
 static const int forwarded_signals[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
@@ -77,7 +77,7 @@ static int wait_forwarding_signals(pid_t child, const sigset_t *awaited, pid_t p
 }
 
 int namespaces_share_mounts(struct error *e) {
-    if (mount("none", "/", NULL, MS_REC | MS_SHARED, NULL))
+    if (mount("none", "/", nullptr, MS_REC | MS_SHARED, nullptr))
         return error_set(e, "cannot share mounts with the nodes: %s", strerror(errno));
     return 0;
 }
@@ -86,7 +86,7 @@ static int set_up_namespaces(bool map, uid_t uid, gid_t gid, struct error *e) {
     if (map && user_namespace_map(uid, gid, 0))
         return error_set(e, "cannot map user %u to root in the user namespace: %s; %s", uid, strerror(errno),
                          confinement_advice(EPERM));
-    int failed = mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL);
+    int failed = mount("none", "/", nullptr, MS_REC | MS_PRIVATE, nullptr);
     if (failed && errno == EINVAL)
         return error_set(e, "the root directory of this process is not a mount point; before the chroot, make it one "
                             "(mount --bind DIR DIR)");
@@ -94,7 +94,7 @@ static int set_up_namespaces(bool map, uid_t uid, gid_t gid, struct error *e) {
         return error_set(e, "cannot make mounts private in the mount namespace: %s; %s", strerror(errno),
                          confinement_advice(EPERM));
     if (namespaces_share_mounts(e)) return -1;
-    if (mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL))
+    if (mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, nullptr))
         return error_set(e,
                          "cannot mount /proc in the process namespace: %s; in Docker, which hides parts of /proc, add "
                          "--security-opt systempaths=unconfined",
@@ -115,7 +115,7 @@ static int try_network(struct error *e) {
 
 /* Runs init, which forks the inner process. Returns only in the inner process. */
 static void run_init(int channel, bool map, uid_t uid, gid_t gid, const sigset_t *old, const sigset_t *awaited) {
-    struct setup_report r = {0};
+    struct setup_report r = {};
     char byte;
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     /* If outer died before the prctl, its end of the channel is closed by now. */
@@ -127,7 +127,7 @@ static void run_init(int channel, bool map, uid_t uid, gid_t gid, const sigset_t
     if (!failed && !r.lacks_capability && (child = fork()) < 0) error_set(&r.error, "fork: %s", strerror(errno));
     if (child == 0) { /* the child needs no PR_SET_PDEATHSIG: it dies with process 1 of its namespace */
         close(channel);
-        sigprocmask(SIG_SETMASK, old, NULL);
+        sigprocmask(SIG_SETMASK, old, nullptr);
         return;
     }
     if (send(channel, &r, sizeof r, MSG_NOSIGNAL) < 0 || child < 0) _exit(1);
@@ -143,7 +143,7 @@ static _Noreturn void exit_like_inner(int status, const sigset_t *old) {
     sigset_t unblocked = *old;
     sigdelset(&unblocked, WTERMSIG(status));
     signal(WTERMSIG(status), SIG_DFL);
-    sigprocmask(SIG_SETMASK, &unblocked, NULL);
+    sigprocmask(SIG_SETMASK, &unblocked, nullptr);
     kill(getpid(), WTERMSIG(status));
     _exit(128 + WTERMSIG(status));
 }
@@ -162,11 +162,11 @@ static int try_entering(bool map, struct setup_report *r) {
         return error_set(&r->error, "namespaces: socketpair: %s", strerror(errno));
     sigset_t old, awaited;
     block_signals(&old, &awaited);
-    fflush(NULL); /* otherwise the child would write buffered output again */
+    fflush(nullptr); /* otherwise the child would write buffered output again */
     uid_t uid = geteuid();
     gid_t gid = getegid();
-    pid_t init =
-        (pid_t)syscall(SYS_clone, (map ? CLONE_NEWUSER : 0) | NAMESPACE_FLAGS | SIGCHLD, NULL, NULL, NULL, NULL);
+    pid_t init = (pid_t)syscall(SYS_clone, (map ? CLONE_NEWUSER : 0) | NAMESPACE_FLAGS | SIGCHLD, nullptr, nullptr,
+                                nullptr, nullptr);
     if (init == 0) {
         close(channel[0]);
         run_init(channel[1], map, uid, gid, &old, &awaited);
@@ -183,9 +183,9 @@ static int try_entering(bool map, struct setup_report *r) {
         error_set(&r->error, "the first process of the new namespaces died; try again");
     }
     if (r->error.text[0]) {
-        if (init > 0) waitpid(init, NULL, 0);
+        if (init > 0) waitpid(init, nullptr, 0);
         close(channel[0]);
-        sigprocmask(SIG_SETMASK, &old, NULL);
+        sigprocmask(SIG_SETMASK, &old, nullptr);
         r->was_created = init > 0;
         return -1;
     }
@@ -196,7 +196,7 @@ static int try_entering(bool map, struct setup_report *r) {
 }
 
 int namespaces_enter(struct error *e) {
-    struct setup_report plain = {0}, mapped = {0};
+    struct setup_report plain = {}, mapped = {};
     if (namespaces_skipped()) return error_set(e, "%s", namespaces_skipped());
     if (inside || try_entering(false, &plain) == 0) return 0;
     if (plain.lacks_capability && try_entering(true, &mapped) == 0) return 0;
@@ -211,7 +211,7 @@ static void kill_if_child(void *found, int folder, pid_t id) {
     read_file_at(folder, "stat", line, sizeof line);
     const char *name_end = strrchr(line, ')');
     if (!name_end || sscanf(name_end, ") %*c %d", &parent) != 1 || parent != getpid()) return;
-    if (waitpid(id, NULL, WNOHANG) == 0 && kill(id, SIGKILL) == 0) waitpid(id, NULL, 0);
+    if (waitpid(id, nullptr, WNOHANG) == 0 && kill(id, SIGKILL) == 0) waitpid(id, nullptr, 0);
     *(bool *)found = true;
 }
 
@@ -243,13 +243,13 @@ int namespaces_enter_or_skip(struct error *e) {
 
     sigset_t old, awaited;
     block_signals(&old, &awaited);
-    fflush(NULL);
+    fflush(nullptr);
     pid_t outer = getpid(), reaper = fork();
     if (reaper > 0) exit_like_inner(wait_forwarding_signals(reaper, &awaited, 0), &old);
     if (reaper == 0) run_reaper(outer, &old, &awaited);
 
     int error = errno;
-    sigprocmask(SIG_SETMASK, &old, NULL);
+    sigprocmask(SIG_SETMASK, &old, nullptr);
     if (reaper < 0) return error_set(e, "cannot start a process: %s; increase `ulimit -u`", strerror(error));
     why_skipped = why;
     return confinement_drop_capabilities() ? error_set(e, "cannot drop capabilities: %s", strerror(errno)) : 0;
@@ -257,13 +257,13 @@ int namespaces_enter_or_skip(struct error *e) {
 
 const char *namespaces_unavailable(void) {
     static struct error why;
-    if (inside) return NULL;
+    if (inside) return nullptr;
     int channel[2];
     if (pipe2(channel, O_CLOEXEC)) return "cannot create namespaces: too many open files; increase `ulimit -n`";
-    fflush(NULL);
+    fflush(nullptr);
     pid_t pid = fork();
     if (pid == 0) {
-        struct error e = {{0}};
+        struct error e = {};
         if (namespaces_enter(&e) == 0) _exit(0); /* the inner process; init and outer then exit too */
         _exit(write(channel[1], &e, sizeof e) == (ssize_t)sizeof e ? 1 : 2);
     }
@@ -274,5 +274,5 @@ const char *namespaces_unavailable(void) {
     if (pid > 0 && status != 0 && read(channel[0], &why, sizeof why) != (ssize_t)sizeof why)
         error_set(&why, "the process that creates the namespaces died; try again");
     close(channel[0]);
-    return status == 0 ? NULL : why.text;
+    return status == 0 ? nullptr : why.text;
 }
