@@ -70,7 +70,24 @@ expect_said() {
     for pattern in "${@:3}"; do says "$out${err:+$'\n'$err}" "$pattern" || good=0; done
     expect "$1" [ $good -eq 1 ]
 }
-# expect_run WHAT STATUS PATTERN: the same for one pattern, which may span lines. Names the $world, if that is set.
+# expect_json WHAT STATUS FILTER [JQ OPTION...]: the last run had this status and printed one JSON value, for which the
+# filter gives one `true`. jq reads a misspelt key as null, so each .key in the filter must occur in that value.
+expect_json() {
+    # shellcheck disable=SC2016 # the variables are jq's
+    local problem program='
+        def check($name): .checks[] | select(.name == $name);
+        def note($id): .notes[] | select(.id == $id);
+        def named_keys: [$filter | gsub("\"(\\\\.|[^\"\\\\])*\""; "") | scan("\\.([A-Za-z_]\\w*)")[0]];
+        if length != 1 then "the output has \(length) JSON values" else .[0] |
+            (named_keys - [.. | objects | keys[]]) as $missing |
+            if $missing != [] then "the result has no key \($missing[0])"
+            else ['$3'] | select(. != [true]) | "the filter gives \(.)" end
+        end'
+    problem=$(jq -rs --arg filter "$3" "${@:4}" "$program" out.txt 2>&1) || problem="jq failed: $problem"
+    [ "$status" -eq "$2" ] || problem="the status is $status, not $2${problem:+; $problem}"
+    expect_none "$1" "${problem:+$problem$'\n'$3$'\n'$(jq -c . out.txt 2>&1 || cat out.txt; tail -n 20 err.txt)}"
+}
+# expect_run WHAT STATUS PATTERN: like expect_said, but the pattern may span lines. Names the $world, if it is set.
 expect_run() { expect_says "${world:+$world: }$1" "$status ${out//$'\n'/ } ${err//$'\n'/ }" "^$2 .*$3"; }
 # expect_refused WHAT PATTERN ARGUMENTS...: status 254 and the pattern on standard error.
 expect_refused() {
