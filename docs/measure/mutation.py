@@ -194,7 +194,7 @@ def hunt(program: Path, protocols: list[str], directory: Path) -> tuple[str, str
                 process.wait()
         if process.returncode != 0:
             failures = json.loads(output or "{}").get("failures")
-            found = "seed {seed}: {cause}".format(**failures[0]) if failures else f"status {process.returncode}"
+            found = "seed {seed}: {cause_id}".format(**failures[0]) if failures else f"status {process.returncode}"
             return "caught", f"{protocol}, {found}"
     return "survived", ""
 

@@ -34,7 +34,7 @@ try "$(printf 'c:resume(nil)\n%.0s' {1..30})"
 expect_run "the result says if there are too many" '[02]' 'nil.lua:9: ' 'there are more such warnings'
 try 'c:resume(nil)'
 run test nil.lua --seeds 1..2 --json
-expect_says "a suite passes the warning on, once" "$(jq -r '.warnings | length, .[0]' out.txt | xargs)" '^1 nil.lua:2: '
+expect_json "a suite passes the warning on, once" 2 '[.notes[].text | startswith("nil.lua:2: ")] == [true]'
 for code in 'c:transfer(c:leader())' 'c:isolate { c:leader() }' 'c:start(process.kill { c:leader(), 2 })'; do
     try "$code"
     expect_run "the error of $code names the cure" 254 'nil.lua:2: .*await_leader'

@@ -11,28 +11,29 @@ try() { # FIELDS, CODE OF A NEMESIS, OPTIONS...
     rm -rf store
     run run s.lua --seed 1 --no-report --json "${@:3}"
 }
-json() { jq -r "$1" out.txt; }
+outcome() { jq -r '.verdict + .trace_hash' out.txt; }
 stored_runs() { "$harrow" runs --json | jq '[.. | .state? | strings] | length'; }
 
 expect_as_declared() { # WHAT, FIELDS, CODE, OPTIONS...
     local declared
     try "$2," "${@:3}"
-    declared="$(json '.verdict + .trace_hash') $(grep -c 'run again' out.txt || true)"
+    declared="$(outcome) $(grep -c 'run again' out.txt || true)"
     [ "$status" -le 2 ] || not_ok "$1: the declared run has a verdict" "$(evidence)"
     try '' "${@:3}"
-    expect_same "$1" "$declared 1" "$(json '.verdict + .trace_hash') 0 $(stored_runs)"
+    expect_same "$1" "$declared 1" "$(outcome) 0 $(stored_runs)"
 }
 
 if [ "${1:-}" = local ]; then
     can "a second start in real time" local || finish
     try '' 'c:add()' --world local
     expect_same "a cluster in real time starts again, too" "4 1 1" \
-        "$(json '.spares, (.changes | length)' | xargs) $(stored_runs)"
+        "$(jq '.spares, (.changes | length)' out.txt | xargs) $(stored_runs)"
     finish
 fi
 
 expect_as_declared "a membership change gets spare slots" 'spares = 4' 'c:add()'
-expect_says "and the result names the line and the field" "$(json '.warning')" 's.lua:2: .*add .spares = 4.'
+expect_json "and the result names the line and the field" 0 \
+    'note("scenario/restarted-run").text | test("s.lua:2: .*spares = 4")'
 run replay last
 expect_said "the stored run replays" 0 'the same as in the stored run'
 expect_as_declared "so does a change within pcall" 'spares = 4' 'pcall(c.add, c)'
@@ -72,22 +73,22 @@ return { time = 2, min_ops = 1, workload = register {},
 run run s.lua --seed 1 --no-report
 expect_said "a guess about an old shrunk file is reported" 0 'looks like a shrunk file .* spare slots'
 try '' 'c:during(process.kill(c:members().voters[1]), 0.1) pcall(c.status, c, 4)'
-expect_same "a look at the voters needs no slots" "0 null" "$status $(json .spares)"
+expect_json "a look at the voters needs no slots" 0 'has("spares") | not'
 try 'spares = 0,' 'c:remove(3)'
-expect_same "a removal needs no spares" "0 null 1" "$status $(json '.spares, (.changes | length)' | xargs)"
+expect_json "a removal needs no spares" 0 '(has("spares") | not) and (.changes | length) == 1'
 try 'network = { regions = { names = { "a" }, rtt = { { 0.001 } }, placement = { 1, 1, 1, 1 } } },' 'c:add()'
-expect_same "a region for a spare slot declares it" "0 4" "$status $(json .spares)"
+expect_json "a region for a spare slot declares it" 0 '.spares == 4'
 for change in 'c:add()' 'churn { times = 1 }(c)' 'c:isolate(4) c:add()'; do
     try '' "c:during(process.pause(1), 9) $change expect('late', true)"
-    expect_same "an expectation behind $change is missed" "unknown null" \
-        "$(json '(.checks[] | select(.name == "expectations").verdict), .spares' | xargs)"
+    expect_json "an expectation behind $change is missed" 2 \
+        'check("expectations").verdict == "unknown" and (has("spares") | not)'
 done
 
 try 'spares = 4,' 'c:add()' --repeat 2
 cp store/*/trace.txt declared.txt
 try '' 'c:add()' --repeat 2
 expect "a trace has only the last attempt" cmp declared.txt store/*/trace.txt
-expect_says "and its result has the note" "$(json .warning)" 'run again'
+expect_json "and its result has the note" 0 'any(.notes[]; .id == "scenario/restarted-run")'
 
 try 'checks = { check("few", function(h) return #h:faults() == 0 end) },' 'c:add() c:during(process.pause(4), 0.1)'
 shrink_into small.lua shrink last --no-report
@@ -99,19 +100,18 @@ mkdir suite && mv s.lua suite
 try '' 'c:during(process.pause(1), 0.1)'
 mv s.lua suite/t.lua
 run test suite --without kill --seeds 1..2 --json
-expect_same "a suite leaves out a function whose faults were all skipped" "0 suite/s.lua" \
-    "$status $(json '.left_out[].scenario')"
+expect_json "a suite leaves out a function whose faults were all skipped" 0 '[.left_out[].scenario] == ["suite/s.lua"]'
 
 echo 'local original = churn {}
   return { nodes = 3, time = 2, min_ops = 1, workload = register { rate = 20 },
     nemesis = timeline { { "kill", at = 1, lasts = 0.1, nodes = 1 } } }' >old.lua
 run run old.lua --seed 1 --no-report --json
-expect_same "a shrunk file of an earlier release keeps the slots of its original" 4 "$(json .spares)"
+expect_json "a shrunk file of an earlier release keeps the slots of its original" 0 '.spares == 4'
 
 can "disks for processes" 'programs|fuse' || finish
 expect_as_declared "a power loss gets disks" 'disk_faults = true' 'c:during(disk.power_loss(1), 0.1)' \
     -t raft:process=true
-expect_same "and takes effect" valid "$(json '.checks[] | select(.name == "faults").verdict')"
+expect_json "and takes effect" 0 'check("faults").verdict == "valid"'
 run replay last
 expect_said "that run replays, too" 0 'the same as in the stored run'
 expect_as_declared "a run can need both" 'disk_faults = true, spares = 4' 'c:during(disk.stall(1), 0.1) c:add()' \

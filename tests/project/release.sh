@@ -159,6 +159,8 @@ check_lies() {
     unpack store-3291240f
     run check store/lies-invalid-*/history.jsonl
     expect_said "an old export gets the verdict of its run" 1 'as in the run' 'k0 is not linearizable'
+    run show "$(run_of lies-invalid)" --json
+    expect_json "a run that has only the wording of its cause gets the id" 0 '.cause_ids == ["linearizable/stale-read"]'
     run report "$(run_of lies-valid)"
     expect "the report of an old run has its lie" grep -qF 'lie (plus_one digest in prepare)' store/lies-valid-*/*.html
     expect "and the true message" grep -qF 'digest is 5891320741274880426, not 5891320741274880425' \
@@ -168,12 +170,15 @@ check_lies() {
 }
 
 check_regression_test() {
-    local then='This cause failed 63 of 3840 seeds when the test was written'
+    local written='.scenarios[0].regression |
+        [.cause_id, .failed, .tried, .seeds] == ["linearizable/stale-read", 63, 3840, 560]'
     unpack regression-3291240f
-    run test regression
-    expect_said "an old regression test passes without its bug" 0 "$then, and 0 of 560 now"
-    run test regression --mutant raft/leader-reads-locally --no-invariants
-    expect_said "and recognizes its cause" 1 "$then, and [1-9][0-9]* of 560 now"
+    expect "a regression test of 0.6.0 has the wording of its cause" \
+        grep -q 'cause = "linearizable: a read returned an old value"' regression/stale-read.lua
+    run test regression --json
+    expect_json "it gets the id, and passes without its bug" 0 "$written and .failed_now == 0"
+    run test regression --mutant raft/leader-reads-locally --no-invariants --json
+    expect_json "and recognizes its cause" 1 "$written and .failed_now > 0"
 }
 
 check_regression_tests_with_ids() {

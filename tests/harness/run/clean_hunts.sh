@@ -39,7 +39,7 @@ run run cas.lua --target ./late.lua --seed 1 --no-report
 expect_said "a cas is repeated as a cas" 1 '^why +linearizable' '.cas. was served only after'
 try delete 100
 expect_said "if it is still refused, the run is unknown" 2 '^why +load: no delete operation succeeded'
-echo 'return { regression = { cause = "linearizable: any", check = "linearizable", seeds = 1 },
+echo 'return { regression = { cause = "linearizable/stale-read", check = "linearizable", seeds = 1 },
   nodes = 1, clients = 1, time = 1, min_ops = 1, extra_reads = true, workload = register { keys = 1 },
   operations = { { at = 0.5, client = 1, f = "read", key = "k0" }, { at = 0.6, client = 1, f = "delete", key = "k0" } },
   nemesis = timeline { { "pause", at = 0.2, lasts = 0.1, nodes = 1 } } }' >regression.lua
@@ -55,7 +55,7 @@ target() { # command, fields
 }
 echo 'return { nodes = 3, time = 600, settle = 5, min_ops = 1, early_stop = true,
   workload = register { keys = 1, clients = 1, rate = 1, mix = { read = 1 } } }' >long.lua
-result() { jq -r '"\(.verdict) \(.virtual_seconds < 60) \(.warning) \([.checks[].detail] | join("; "))"' out.txt; }
+result() { jq -r '"\(.verdict) \(.virtual_seconds < 60) \([.notes[].text, .checks[].detail] | join("; "))"' out.txt; }
 
 target 'exec perl -e "select undef, undef, undef, 0.00001 while 1"' ''
 expect_says "a run that uses up its budget names the busy node" "$(result)" "^unknown true .*n2 did (9[0-9]|100) % of"

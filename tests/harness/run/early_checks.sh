@@ -29,7 +29,7 @@ check_reports() {
 check_stop() {
     local first command stop
     run run "${stale[@]}" --time 3600 --fail-fast --json
-    expect_said "--fail-fast ends the run, and says so" 1 "$found" '"cause": "linearizable' \
+    expect_said "--fail-fast ends the run, and says so" 1 "$found" '"cause_id": "linearizable/' \
         '^note +--fail-fast ended the main phase after [0-9.]+ of 3600 s' 'complete +unknown'
     first=$(hash)
     read -ra command < <(jq -r .replay out.txt)

@@ -4,8 +4,6 @@
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
-json() { jq -r "$1" out.txt; }
-
 can "crashes of third-party programs" 'local|programs' || finish
 cat >store.lua <<'END'
 return { doc = "a test", open = function() return {} end, operations = { read = function() return ok(nil) end },
@@ -23,33 +21,31 @@ scenario 'nemesis = function(c) sleep(1) c:during(clock.skew(1), 0.2) end,'
 node "[ -e old ] || { : >old; sleep 2; $(panic 'the clock is wrong'); }"
 for command in hunt test; do
     run $command s.lua --target ./store.lua --seeds 1..3 --out $command --json
-    note=$(json '.notes[] | select(.id == "check/excused-crash")')
-    expect_same "$command counts an excused crash" "$status $(jq -c '[.runs, .weight]' <<<"$note")" '0 [3,"limit"]'
-    expect_says "$command names it" "$note" 'excused.*the clock is wrong'
-    run show "$(jq -r .run <<<"$note")" --out $command
+    expect_json "$command counts an excused crash, and names it" 0 'note("check/excused-crash") |
+        .runs == 3 and .weight == "limit" and (.text | contains("the clock is wrong"))'
+    run show "$(jq -r '.notes[] | select(.id == "check/excused-crash").run' out.txt)" --out $command
     expect_said "$command stores a run with it" 0 'the clock is wrong'
 done
 
 scenario ''
 node "[ \$((\$(od -An -N1 -tu1 /dev/urandom) % 4)) != 0 ] || { $(panic 'two leaders'); }"
 run test s.lua --target ./store.lua --seeds 1..12 --json
-expect_same "a crash in some starts fails a suite" "$status $(json '.scenarios[0] | "\(.valid > 0) \(.broken)"')" \
-    '1 true 0'
-expect_says "which names the cause" "$(json '.scenarios[0].failures[0].cause_id')" '^exits/crash: .*two leaders'
-seed=$(json '.scenarios[0].failures[0].seed')
+expect_json "a crash in some starts fails a suite, which names the cause" 1 '.scenarios[0] |
+    .valid > 0 and .broken == 0 and .failures[0].cause_id == "exits/crash: panic two leaders"'
+seed=$(jq '.scenarios[0].failures[0].seed' out.txt)
 run run s.lua --target ./store.lua --seed "$seed"
 expect_said "and its run" 1 '^why +exits: .*two leaders' '^the run stopped at the violation'
 expect "which is the only one that is stored" [ "$("$harrow" runs --json | jq '.runs? // . | length')" = 1 ]
 run hunt s.lua --target ./store.lua --seeds 1..12 --no-shrink
 expect_said "and a hunt" 1 "^seed $seed$"
 
-sed 's/doc =/known = { old = "start: a node crashed: panic two leaders" }, doc =/' store.lua >known.lua
+sed 's|doc =|known = { old = "exits/crash: panic two leaders" }, doc =|' store.lua >known.lua
 run hunt s.lua --target ./known.lua --seeds 1..12 --json
-expect "a known one does not" [ "$(json '.seeds_failed == 0 and .known.old.count > 0')" = true ]
+expect_json "a known one does not" 0 '.seeds_failed == 0 and .known.old.count > 0'
 
 sed 's|doc =|known = { copied = "exits/crash: panic two leaders (Crash)" }, doc =|' store.lua >copied.lua
 run hunt s.lua --target ./copied.lua --seeds 1..12 --json
-expect "nor one that has its title" [ "$(json '.seeds_failed == 0 and .known.copied.count > 0')" = true ]
+expect_json "nor one that has its title" 0 '.seeds_failed == 0 and .known.copied.count > 0'
 
 node "[ \$((\$(od -An -N1 -tu1 /dev/urandom) % 4)) != 0 ] || exit 1"
 run test s.lua --target ./store.lua --seeds 1..12

@@ -20,7 +20,7 @@ run run s.lua --seed 1 --no-report
 expect_said "a node that nobody asks gets a note" 0 "^note +$note"
 expect "which is stored for the page" grep -Eq "$note" store/*/notes.json
 run run s.lua --seed 1 --no-report --json
-expect_says "the JSON has it" "$(jq -r .warning out.txt)" "^$note"
+expect_json "the JSON has it" 0 '[.notes[].id] == ["scenario/unasked-minority"]'
 run test s.lua --seeds 1..3
 expect "a suite has it once" [ "$(grep -Ec "$note" out.txt)" = 1 ]
 run run s.lua --seed 1 --no-report --set reads=local

@@ -45,21 +45,20 @@ go() { # more checks, more fields of the scenario, options
     run run s.lua --target ./shop.lua --seed 1 "${3:---no-report}" "${@:4}"
 }
 during() { echo "nemesis = function(cluster) sleep(0.5) local f = cluster:start($1) sleep(4.5) cluster:stop(f) end,"; }
-json() { jq -c "$1" <<<"$out"; }
 
 target
 go 'stable_leader {}' '' --json --no-report
 expect_run "two services with a leader each, and a finished job, are healthy" 0 'store: 0 elections.*; app: 0 elections'
-expect_found "the JSON lists the services" '^\["app",\["app-1","app-2"\],true\]$' \
-    "$(json '.services[-1] | [.name, .nodes, .serves]')"
+expect_json "the JSON lists the services" 0 \
+    '.services[-1] | [.name, .nodes, .serves] == ["app", ["app-1", "app-2"], true]'
 
 causes=()
 for change in 'app.node = ends("exit 3", 1)' 'db.node = ends("exit 3", 1)' 'app.node = ends("exit 3", 2)'; do
     target "$change"
     go '' '' --json --no-report
-    causes+=("$(json '[.service, .cause]')")
+    causes+=("$(jq -c '[.service, .cause_id]' out.txt)")
 done
-expect_found "a cause names its service" '^\["db","in db: exits: ' "${causes[1]}"
+expect_found "a cause names its service" '^\["db","in db: exits/crash: ' "${causes[1]}"
 expect_same "a cause does not depend on the instance" "${causes[0]}" "${causes[2]}"
 expect_run "the reason names the node and its log" 1 'in app: exits: .* app-2 at .*app-2/log'
 run replay last --core app-3 --until 0.5
@@ -90,7 +89,7 @@ expect_run "and no memory fault" 1 'why +in app: exits'
 target 'loses = true' && go
 expect_run "a wrong answer is only seen through a service" 1 'why +seen through app: linearizable'
 run hunt s.lua --target ./shop.lua --seeds 1..1 --no-shrink --json
-expect_found "so says a hunt" '^\[null,\["app"\]\]$' "$(json '.failures[0] | [.service, .seen_through]')"
+expect_json "so says a hunt" 1 '.failures[0] | .seen_through == ["app"] and (has("service") | not)'
 
 resigns='led_by(function() return age() < 3 and 1 end)'
 target "app.status = $resigns" && go

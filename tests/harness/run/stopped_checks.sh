@@ -58,7 +58,7 @@ for checks in 'counter(), linearizable()' 'linearizable(), counter()'; do
     run run c.lua --seed 1 --mutant epaxos/execute-early --no-invariants --no-report --json
     expect_same "$checks: only one violation is explained in full" 'invalid, invalid stopped; invalid, invalid' \
         "$(results); $(results counter)"
-    expect_same "$checks: and it is the cause" counter "$(jq -r '.cause | split(":")[0]' out.txt)"
+    expect_json "$checks: and it is the cause" 1 '.cause_id | startswith("counter/")'
 done
 expect_same_again "harrow check stops at the same point"
 run check last --deadline 0.2 --json

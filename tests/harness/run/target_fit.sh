@@ -162,7 +162,8 @@ check_trial() {
     expect "nor does a workload without transactions" [ "$status $err" = "0 " ]
 
     run run asks.lua --target ./sql.lua --seed 1 --json
-    expect_says "the result of a run has the trial" "$status $(jq -r .warning out.txt)" "^0 harrow tried.*$line"
+    expect_json "the result of a run has the trial" 0 "note(\"target/tried-steps\").text | test(\$line)" \
+        --arg line "$line"
     run replay last
     expect "a stored run replays without a trial" [ "$status $(grep -c trying err.txt)" = "0 0" ]
 }

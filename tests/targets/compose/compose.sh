@@ -145,7 +145,7 @@ END
         run run s.lua --target c.json --world "$world" --seed 1 --no-report --json
         expect_same "$world: ignored keys are said once" \
             "$(grep -c 'warning: harrow ignores dns (app, my.db), the terminal of tty (idle)$' err.txt)" 1
-        expect_says "$world: and are in the result" "$(jq -r .warning out.txt)" 'ignores dns'
+        expect_says "$world: and are in the result" "$(jq -r '.notes[].text' out.txt)" 'ignores dns'
         expect_says "$world: nested folders get a warning" "$err" 'app, idle do not see .* changes to .*/src/start'
         capture cat store/s-*/{my_db,job,app-2}/log
         expect_said "$world: each service runs as the file says" 0 '^default in /srv$' '^job as 1234$' '^wrote$' \

@@ -72,7 +72,8 @@ if can "the warning in a result" 'local|programs'; then
     echo 'return { doc = "idle", services = { db = { image = "db:1", command = { "sleep", "99" } } } }' >db.lua
     echo 'return { time = 1 }' >idle.lua
     HARROW_IMAGES=one.tar run run idle.lua --target ./db.lua --seed 1 --no-report --json
-    expect_says "the result has the warning" "$(jq -r .warning out.txt)" "$guess"
+    expect_says "the result has the note" "$(jq -r '.notes[] | "\(.id) \(.text)"' out.txt)" \
+        "^target/guessed-image .*$guess"
 fi
 
 python3 - <<'END'

@@ -60,7 +60,7 @@ expect_run "a service without a health check may complete" 0 'a job that has com
 try 'app = { command = sh "echo Größe ≤ 上限; exit 3", once = true },'
 expect_run "a last line outside ASCII stays intact" 254 'the end of app/log: Größe ≤ 上限'
 try 'app = { command = sh "sleep 1; echo Error: no module; echo \"    at f\"; echo Node.js v18; exit 1" },' --json
-expect_says "a crash of Node.js is named after its exception" "$(field cause <out.txt)" 'no module'
+expect_json "a crash of Node.js is named after its exception" 1 '.cause_id | contains("no module")'
 
 starts_apart() { log_of app | awk 'NR > 1 {printf "%.1f ", ($1 - last) / 1000} {last = $1}'; }
 try 'app = { command = sh "date +%s%3N; echo no URL >&2; exit 1", restart = "always", ready = 1, after = "cache" },'

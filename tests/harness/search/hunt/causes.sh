@@ -36,71 +36,71 @@ return {
 END
 echo 'return { nodes = in_turn { 1, 2 }, time = 2, settle = 3, min_ops = 1,
   workload = register { keys = 1, clients = 1, rate = 5, mix = { read = 1 } } }' >s.lua
-crash='exits: a node crashed: store.go in main.answer: panic no quorum'
+id='exits/crash: store.go in main.answer: panic no quorum'
 
 for line in 52 53; do
     run hunt s.lua -t ./store.lua:line=$line --seeds 1 --keep-going "${quick[@]}" --json
-    expect_same "a panic in line $line is one cause, without that number" "[\"$crash\"]" \
-        "$(jq -c '.causes | keys' out.txt)"
+    expect_json "a panic in line $line is one cause, without that number" 1 "(.causes | keys) == [\"$id\"]"
 done
-id='exits/crash: store.go in main.answer: panic no quorum'
-expect_same "it has an id and a title" "[\"$id\",\"Crash\",\"$id\"]" \
-    "$(jq -c '[.causes[].id, .causes[].title, .failures[0].cause_id]' out.txt)"
-expect_says "which the hunt prints" "$err" "^found +seed 1: $id \(Crash\)$"
-expect_says "the reason still has the line" "$(jq -r '.failures[0].why' out.txt)" 'store.go:53 in main.answer'
+expect_json "it has an id and a title" 1 \
+    "[.causes[].id, .causes[].title, .failures[0].cause_id] == [\"$id\", \"Crash\", \"$id\"]"
+expect_says "which the hunt prints" "$err" "$id \(Crash\)$"
+expect_json "the reason still has the line" 1 '.failures[0].why | contains("store.go:53 in main.answer")'
 
-known() { # entry, status
-    echo "local t = require 'store' t.known = { bug = '$1' } return t" >known.lua
+# A hunt counts a crash for each entry that matches it, so one hunt tries several entries.
+known() { # entries
+    echo "local t = require 'store' t.known = { $1 } return t" >known.lua
     run hunt s.lua -t ./known.lua:line=53 --seeds 1 "${quick[@]}" --json
-    expect_same "a crash in line 53 with the known '$1'" "$2" \
-        "$(jq -c '[.seeds_failed, (.known.bug.causes | length)]' out.txt)"
 }
-known "$id" '[0,1]'
-known "$crash" '[0,1]'
-known 'logs/logged-failure' '[1,0]'
-known 'store.go in main.answer: panic no quorum' '[0,1]'
-known 'store.go:52 in main.answer: panic no quorum' '[0,1]'
-known 'store.go:53' '[0,1]'
-known 'store.go:52' '[1,0]'
-known 'store.go:52 in main.answer: panic no leader' '[1,0]'
+known "id = '$id', detail = '${id#*: }', moved = 'store.go:52 in main.answer: panic no quorum'"
+expect_json "a crash is known by its id, its detail, or its message with another line" 0 \
+    '.seeds_failed == 0 and (.known | map_values(.causes | length)) == {id: 1, detail: 1, moved: 1}'
+known "line = 'store.go:53'"
+expect_json "or by its line" 0 '.seeds_failed == 0 and (.known.line.causes | length) == 1'
+known "kind = 'logs/logged-failure', check = 'exits', wording = 'exits: a node crashed: ${id#*: }',
+    line = 'store.go:52', message = 'store.go:52 in main.answer: panic no leader'"
+expect_json "but not by another kind, its check, its old wording, another line or another message" 1 \
+    '.seeds_failed == 1 and [.known[].count] == [0, 0, 0, 0, 0]'
 
 # Seed 1 has one node, and breaks one rule. Seed 2 breaks the same rule first, and is stored for the second one.
 both=./store.lua:commit=0.5:term=1
-commit="log_rules: a node's commit index decreased" term="log_rules: a node's term decreased"
-commit_id=log_rules/commit-regression term_id=log_rules/term-regression
+commit=log_rules/commit-regression term=log_rules/term-regression
 run hunt s.lua -t $both --seeds 1..2 --keep-going "${quick[@]}" --json --out runs
-expect_same "a run's first cause decides it in the hunt" "$commit" "$(jq -r '.failures[1].cause' out.txt)"
+expect_json "a run's first cause decides it in the hunt" 1 \
+    ".failures[1] | .cause_id == \"$commit\" and .causes == [\"$commit\", \"$term\"]"
 folder=runs/$(jq -r --arg cause "$term" '.causes[$cause].run' out.txt)
+run show "$folder" --json
+expect_json "show lists both causes, the stored one first" 0 ".cause_ids == [\"$term\", \"$commit\"]"
 run show "$folder"
-expect_said "show lists both causes, the stored one first" 0 "^cause 1 +$term_id" "^cause 2 +$commit_id"
+expect_said "and numbers them" 0 "^cause 1 +$term" "^cause 2 +$commit"
 run replay "$folder" --json
-expect_same "a replay follows the stored cause" "$term" "$(field cause <out.txt)"
-expect_says "and names the other" "$err" "^also +$commit_id.*--cause 2"
+expect_json "a replay follows the stored cause" 1 ".cause_id == \"$term\""
+expect_says "and names the other" "$err" "$commit.*--cause 2"
 run explain "$folder" --for 0.01 --cause commit --json
-expect_same "explain follows the chosen cause" "$commit" "$(field cause <out.txt)"
-expect "and has its time" between "$(field visible <out.txt)" 0.3 0.9
+expect_json "explain follows the chosen cause, and has its time" 0 \
+    ".cause_id == \"$commit\" and .visible >= 0.3 and .visible <= 0.9"
 expect_says "and the states before it" "$(field states <out.txt)" '^ +n1 +0\.[3-9][0-9]* s +leader +7 +4 '
-expect_refused "a choice must be clear" 'fits several' shrink "$folder" --cause decreased
-expect_refused "also as a part of an id" 'fits several' shrink "$folder" --cause regression
+expect_refused "a choice must be clear" 'fits several' shrink "$folder" --cause regression
 expect_refused "and exist" 'fits none' shrink "$folder" --cause 3
+expect_refused "a word of an old wording chooses nothing" 'fits none' shrink "$folder" --cause decreased
 
 mkdir tests elsewhere
 run shrink "$folder" --runs 12 --write tests/term.lua --no-report --json --out runs
-expect_same "shrinking keeps the stored cause" "$term" "$(field cause <out.txt)"
+expect_json "shrinking keeps the stored cause" 0 ".cause_id == \"$term\""
 shrunk=$PWD/runs/$(field run <out.txt)
-expect "the test has the id" grep -q "cause = \"$term_id\"" tests/term.lua
-sed "s|$term_id|$term|" tests/term.lua >tests/worded.lua
+expect "the test has the id" grep -q "cause = \"$term\"" tests/term.lua
+sed "s|$term|log_rules: a node's term decreased|" tests/term.lua >tests/worded.lua
 run test tests --json
-expect_same "the id and the wording of earlier releases count the same failures" true \
-    "$(jq '[.scenarios[].regression.failed_now] | .[0] > 0 and .[0] == .[1]' out.txt)"
+expect_json "the id and the wording of earlier releases count the same failures" 1 \
+    '[.scenarios[].regression.failed_now] | .[0] > 0 and .[0] == .[1]'
 rm tests/worded.lua
 run test tests -t ./store.lua:commit=0.5 --json
-expect_same "the fix of that cause shows, and the other one still fails the test" '1 0 1' \
-    "$status $(jq -r '.scenarios[0].regression | "\(.failed_now) \(.other_causes | length)"' out.txt)"
+expect_json "the fix of that cause shows, and the other one still fails the test" 1 \
+    ".scenarios[0].regression | .failed_now == 0 and (.other_causes | keys) == [\"$commit\"]"
 
 cd elsewhere
-run test ../tests
-expect_said "a test finds its target from another directory" 1 'and [1-9][0-9]* of [0-9]+ now'
+run test ../tests --json
+expect_json "a test finds its target from another directory" 1 '.scenarios[0].regression.failed_now > 0'
 run replay "$shrunk"
 expect_said "and so does a replay" 1 'the same as in the stored run'
 run replay "$shrunk" --target ../store.lua
@@ -123,7 +123,7 @@ echo 'error "the wrong file"' >../tests/store.lua
 cd ..
 { echo "-- harrow: --target $both --seed 2" && cat s.lua; } | tee beside.lua >tests/old.lua
 run test tests/old.lua --json
-expect_same "a plain path and a plain seed keep their meaning" '1 1' "$status $(jq '.scenarios[0].seeds' out.txt)"
+expect_json "a plain path and a plain seed keep their meaning" 1 '.scenarios[0].seeds == 1'
 cd elsewhere
 run test ../beside.lua
 expect_status "a plain path that leads nowhere is tried from the scenario" 1

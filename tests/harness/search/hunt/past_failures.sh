@@ -6,8 +6,6 @@
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 
-json() { jq -c "$1" out.txt; }
-
 # The `late` check fails with five nodes only, and `rare` with a choice that is made in a quarter of the seeds.
 cat >draws.lua <<'END'
 local nodes, flavours = param("nodes", choose { 1, 3, 5 }), param("flavours", "any")
@@ -23,14 +21,14 @@ END
 hunt_draws() { run hunt draws.lua --seeds 1..60 -k --no-shrink --no-report --json "$@"; }
 for case in 'size ["nodes=5"]' 'flavour ["flavours=a","flavours=b"]'; do
     hunt_draws --set "by=${case% *}"
-    expect_same "a hunt names what the failing seeds have in common: $case" \
-        "$(json '.causes.mine.common.any_of | sort')" "${case#* }"
+    expect_json "a hunt names what the failing seeds have in common: $case" 1 \
+        "(.causes[\"mine/failed\"].common.any_of | sort) == ${case#* }"
     # shellcheck disable=SC2046
-    hunt_draws --set "by=${case% *}" $(sed -n 's/^ *to avoid it: //p' err.txt)
-    expect_same "and its option avoids the cause" "$(json '[.seeds_run, .seeds_failed]')" '[60,0]'
+    hunt_draws --set "by=${case% *}" $(jq -r '.causes["mine/failed"].common.avoid' out.txt)
+    expect_json "and its option avoids the cause" 0 '.seeds_run == 60 and .seeds_failed == 0'
 done
 hunt_draws --set by=chance
-expect_same "it does not report chance" "$(json '.causes.mine | [.count > 9, .common]')" '[true,null]'
+expect_json "it does not report chance" 1 '.causes["mine/failed"] | .count > 9 and .["common"] == null'
 
 "$harrow" hunt draws.lua -k --seeds 1..100000000 --no-report --out killed >killed.txt &
 await grep -q '^stored ' killed.txt
@@ -74,25 +72,24 @@ target ''
 hunt_toy -k --no-report --out two
 expect_same "no seed runs twice" "$(wc -l <runs)" 6
 expect_same "each cause is printed once" "$(grep -c '^found ' err.txt)" 2
-stored=$(json '[.causes[] | [.seed, .run]] | sort')
+stored=$(jq -c '[.causes[] | [.seed, .run]] | sort' out.txt)
 run runs --out two --json
-expect_same "and its lowest seed is stored" "$(json '[.. | objects | select(.run) | [.seed, .run]] | sort')" "$stored"
+expect_json "and its lowest seed is stored" 0 "(map([.seed, .run]) | sort) == $stored"
 
 target '["issue 1"] = "log is broken", ["issue 2"] = "never printed"'
 hunt_toy -k
-expect_same "a known cause is counted, and hides no later crash" "$(json "$counts")" \
-    '["invalid",3,2,0,{"issue 1":3,"issue 2":0}]'
+whole='["invalid", 3, 2, 0, {"issue 1": 3, "issue 2": 0}]'
+expect_json "a known cause is counted, and hides no later crash" 1 "$counts == $whole"
 expect_says "an entry without a match is shown" "$err" 'issue 2: no seed had a cause with "never printed"'
 expect_says "also on the page" "$(cat store/hunt.html)" 'Known causes'
-whole=$(json "$counts")
 for i in 1 2; do hunt_toy -k --no-report --shard $i/2 --out shards; done
 run merge shards --out merged --json --junit merged.xml
-expect_same "shards give the same counts" "$(json "$counts")" "$whole"
+expect_json "shards give the same counts" 1 "$counts == $whole"
 expect_says "JUnit skips a known cause" "$(tr -d '\n' <merged.xml)" 'known: issue 1"[^<]*<skipped'
 hunt_toy --no-report
-expect_same "a known cause does not end a hunt" "$(json .first_failure_seed)" 3
+expect_json "a known cause does not end a hunt" 1 '.first_failure_seed == 3'
 run run s.lua --target ./toy.lua --seed 5 --no-report --json
-expect_says "the cause of a run is the new one" "$(json .cause)" 'vote is broken'
+expect_json "the cause of a run is the new one" 1 '.cause_id | contains("vote is broken")'
 expect_same_again "a stored run with known causes is judged alike"
 run run s.lua --target ./toy.lua --seed 2 --no-report
 expect_said "harrow run fails by a known cause, and names it" 1 '^why .*\(known: issue 1\)'
@@ -101,34 +98,33 @@ cp node.sh usual.sh
 echo 'echo "the disk is broken"; exit 1' >node.sh
 target '' '' 'started = function() os.sleep(1) end,'
 hunt_toy -k --no-report
-expect_same "a crash at the start has its own cause" "$(json '.causes | keys')" \
-    '["start: a node crashed: the disk is broken"]'
+expect_json "a crash at the start has its own cause" 1 '(.causes | keys) == ["start/crash: the disk is broken"]'
 target 'one = "disk is broken"' '' 'started = function() os.sleep(1) end,'
 hunt_toy --no-report
-expect_same "if it is known, the seeds are unknown" "$(json "$counts")" '["unknown",0,0,6,{"one":6}]'
+expect_json "if it is known, the seeds are unknown" 2 "$counts"' == ["unknown", 0, 0, 6, {one: 6}]'
 mv usual.sh node.sh
 
 hunt_known() { run hunt s.lua --target ./toy.lua:crashes=log --seeds 1 --no-shrink --no-report --json; }
 target 'one = "log is broken"'
 hunt_known
-expect_same "known causes alone leave a hunt valid" "$status $(json "$counts")" '0 ["valid",0,1,0,{"one":1}]'
+expect_json "known causes alone leave a hunt valid" 0 "$counts"' == ["valid", 0, 1, 0, {one: 1}]'
 target 'one = "log is broken"' 'ok(7)'
 hunt_known
-expect_same "a known crash hides no wrong answer" "$(json '[.causes[].check, .known.one.count]')" '["linearizable",1]'
-target 'one = "linearizable"' 'ok(7)'
+expect_json "a known crash hides no wrong answer" 1 '[.causes[].check, .known.one.count] == ["linearizable", 1]'
+target 'one = "linearizable/unwritten-value"' 'ok(7)'
 hunt_known
-expect_same "nor the other way round" "$(json '[.causes[].check, .known.one.count]')" '["exits",1]'
+expect_json "nor the other way round" 1 '[.causes[].check, .known.one.count] == ["exits", 1]'
 target 'one = "log is broken"' 'reads < 3 and ok(nil) or fail("stuck")'
 hunt_known
-expect_same "no recovery may follow from a known crash" "$status $(json .known.one.without_progress)" "0 1"
+expect_json "no recovery may follow from a known crash" 0 '.known.one.without_progress == 1'
 run hunt s.lua --target ./toy.lua:crashes=- --seeds 1 --no-shrink --no-report --json
-expect_same "without the crash, it fails" "$(json '[.causes[].check]')" '["recovers"]'
+expect_json "without the crash, it fails" 1 '[.causes[].check] == ["recovers"]'
 # harrow does not wait long in a run that has failed, unless that failure is known.
-for case in 'log is broken:ok(nil):log' 'linearizable:ok(7):-'; do
+for case in 'log is broken:ok(nil):log' 'linearizable/unwritten-value:ok(7):-'; do
     IFS=: read -r text result crashes <<<"$case"
     target "one = '$text'" "$result" 'digest = function(_, node) return node.id end,'
     run hunt s.lua -t "./toy.lua:crashes=$crashes" --set nodes=2 --set settle=9 --seeds 1 --no-shrink --no-report --json
-    expect_says "a known failure ($text) hides no replicas that differ" "$(json '.causes | keys')" 'states .* differ'
+    expect_json "a known failure ($text) hides no replicas that differ" 1 '.causes | has("recovers/divergent-digests")'
 done
 target 'all = ""'
 expect_refused "an empty text" "toy.lua:3: known: 'all' would match any" hunt s.lua -t ./toy.lua --for 1
@@ -137,9 +133,8 @@ expect_refused "a list of texts" "known.* not a list" hunt s.lua -t ./toy.lua --
 
 target ''
 run hunt s.lua --target ./toy.lua:crashes=log --time 80000 --set rate=500 --set early_stop=false --for 1 -j 1 --json
-expect_same "--for ends a seed, which then does not count" \
-    "$(json '[.cut_seeds, .seeds_run, .seeds_failed]')" '[[1],0,0]'
-expect_said "and says so" 2 '^note +the time of --for ran out during seed 1,'
+expect_json "--for ends a seed, which then does not count" 2 '[.cut_seeds, .seeds_run, .seeds_failed] == [[1], 0, 0]'
+expect_json "and says so" 2 'any(.notes[]; .id == "batch/cut-seeds")'
 
 # The second start of this node lasts until the hunt is interrupted.
 cat >slow.sh <<'END'
@@ -166,10 +161,10 @@ return { nodes = 1, time = 60, settle = 2, min_ops = 1, workload = register { ra
     every { min = 0.3, max = 0.3, duration = 0.1, fault = clock.drift(1) } } }
 END
 run run long.lua --target ./toy.lua --seed 1 --no-report --json
-cause=$(json .cause)
+cause=$(field cause_id <out.txt)
 shrink_into small.lua shrink last --runs 6 --no-report --json
-expect_same "a few runs of shrinking leave only the nemesis that matters" "$(json .faults)" 1
+expect_json "a few runs of shrinking leave only the nemesis that matters" 0 '.faults == 1'
 expect_says "and the time up to the violation" "$(cat small.lua)" 'time = [67][.,]'
 run run small.lua --no-report --json
-expect_same "with the same cause" "$(json .cause)" "$cause"
+expect_json "with the same cause" 1 ".cause_id == \"$cause\""
 finish

@@ -23,10 +23,10 @@ END
 go() { run run s.lua --target ./store.lua --world "$world" --seed 1 --no-report --json "$@"; }
 try() { prepare "$@" && go; }
 crash() { try "exec \$here/crashes $1" "${2:-}"; } # arguments of the program, more fields of the target
-cause() { jq -r '.cause // .verdict' out.txt; }
+cause() { jq -r '.cause_id // .verdict' out.txt; }
 expect_cause() { expect_same "$world: $1" "$(cause)" "$2"; }
 expect_no_crash() { expect_same "$world: $1" "$(jq -c '[.checks[] | select(.verdict == "invalid")]' out.txt)" '[]'; }
-crashed='exits: a node crashed:' logged='logs: a node logged a failure:'
+crashed=exits/crash: logged=logs/logged-failure:
 assertion="$crashed crashes.c: assertion strcmp(how, \"assert\") != 0"
 store="$crashed crashes.c in store_entry, from append_entry: SIGSEGV"
 vote="$crashed crashes.c in count_vote, from work: SIGSEGV"
@@ -88,16 +88,19 @@ check_children() {
     expect_no_crash "a child that is killed has not crashed"
 }
 
-# Each file has a report as its runtime prints it, and the cause in its first line.
+# Each file has a report as its runtime prints it, and the cause in its first line: "CHECK: KIND IN WORDS: PLACE".
 check_reports() {
-    local file
+    local file place
     for file in "$servers"/reports/*.txt; do
         tail -n +2 "$file" >report.txt
-        case $(head -n 1 "$file") in
-        exits*) try "sleep 0.1; cat \$here/report.txt; exit 2" 'stays_down = true,' 'settle = 1,' ;;
-        *) try "cat \$here/report.txt" ;;
-        esac
-        expect_cause "the report of ${file##*/}" "$(head -n 1 "$file")"
+        place=$(head -n 1 "$file" | cut -d : -f 3-)
+        if [[ $(head -n 1 "$file") == exits* ]]; then
+            try "sleep 0.1; cat \$here/report.txt; exit 2" 'stays_down = true,' 'settle = 1,'
+            expect_cause "the report of ${file##*/}" "$crashed$place"
+        else
+            try "cat \$here/report.txt"
+            expect_cause "the report of ${file##*/}" "$logged$place"
+        fi
     done
 }
 
@@ -155,7 +158,7 @@ check_crash_loops() {
         return process.run({ "test", "-e", "/tmp/ready" }, { node = node }) == 0 end,'
     local start="rm -f /tmp/ready; [ -e old ] || date +%s >old; age=\$((\$(date +%s) - \$(cat old)))"
     try "$start; if [ -e again ]; then echo 'bad log'; exit 1; fi; touch again /tmp/ready" "$ready" "$kill"
-    expect_cause "a node that never starts again stays down" 'recovers: a node stays down: bad log'
+    expect_cause "a node that never starts again stays down" 'recovers/failed-restart: bad log'
     expect "harrow tries less and less often" between "$(exits)" 8 20
     expect_said "and says so" 1 '^note .*failed to start three times'
     try "$start; if [ -e again ] && [ \$age -lt 65 ]; then echo locked; exit 1; fi; touch again /tmp/ready" \

@@ -37,8 +37,8 @@ check_reports() {
         'times? +shop.list: Read timed out.*times? +shop.pay: 1500 ≠ 500.*allowed_failures = \{ "Read timed out", "15'
     target "$(junit /tmp/TEST-a.xml)" 'allowed_failures = { "timed out" },' 'reports = "/tmp/TEST-*.xml"'
     go '' --json
-    expect_same "$world: with a list, any other failure is invalid, and the cause names the test" \
-        "$status $(jq -r .cause out.txt)" '1 seen through app: tests: shop.pay fails'
+    expect_json "$world: with a list, any other failure is invalid, and the cause names the test" 1 \
+        '.cause_id == "seen through app: tests/failed-test: shop.pay"'
     expect_same_again "$world: harrow check agrees"
     expect "$world: the page names the test" grep -q 'shop.pay: 1500 ≠ 500' store/s-*/report.html
 }
