@@ -101,7 +101,7 @@ say = @printf '  %-5s %s\n' $(1) $@
 .SECONDARY:
 .PHONY: all program libraries deps demo check check-changed check-all test bench install uninstall format \
 	lint fuzz fuzz-smoke valgrind dist deb clean help check-systems objects unit-tests fuzzers variants bench-compare \
-	check-nightly coverage FORCE
+	check-nightly coverage transcripts FORCE
 
 all: $(program) $(check_library) $(check_shared) $(dissector) $(man_page) ## build program and libraries (the default)
 all: $(definitions) $(reference)/index.html
@@ -288,6 +288,9 @@ bench: all ## measure; BENCH=NAME for one of them
 
 bench-compare: $(program) ## compare the speed with the last release, or with REFERENCE=COMMIT or REFERENCE=PROGRAM
 	@packaging/compare-speed.sh $(program) $(REFERENCE)
+
+transcripts: $(program) ## write the golden files and the output of the manual's examples again
+	@HARROW=$(abspath $(program)) tests/docs/examples.sh write
 
 format: ## format the C code in place
 	@tests/project/format.sh fix
