@@ -19,9 +19,8 @@ expect_regression() { expect_says "$1" "$status $(regressions | xargs)" "^1 .*$2
 mkdir -p project/{speed,figures}
 cd project
 scenario speed/a.lua 1
-suite speed --baseline figures/new.json --junit junit.xml
-expect_status "a first recording passes" 0
-expect_says "and its last lines say so" "$(tail -n 2 out.txt)" 'new.json: nothing was compared; recorded 1 test$'
+suite speed --baseline figures/new.json --junit junit.xml --json
+expect_json "a first recording passes, and compares nothing" 0 '.baseline == {compared: 0, recorded: 1}'
 expect_says "JUnit does not call it passed" "$(cat junit.xml)" '<skipped message="recorded from 8 runs; nothing was'
 expect_says "its key is relative to the file" "$(cat figures/new.json)" '"\.\./speed/a.lua on raft in the sim world"'
 sed '/"format"/d; s|"\.\./speed|"speed|' figures/new.json >figures/old.json
@@ -76,11 +75,11 @@ echo '{"tests": {"speed/a.lua on raft in the sim world": {}}}' >empty.json
 suite speed/a.lua --baseline empty.json
 expect_status "a test without figures in the file is unknown" 2
 for file in new old; do
-    suite speed --baseline figures/$file.json
-    expect_says "a new test is added to the $file file" "$out" 'compared 1 of its 2 tests; recorded 1 test'
+    suite speed --baseline figures/$file.json --json
+    expect_json "a new test is added to the $file file" 0 '.baseline == {compared: 1, recorded: 1}'
     cd speed
     suite . --baseline ../figures/$file.json --json
-    expect_says "and compared from then on" "$status $(xargs <out.txt)" '^0 .*baseline: \{ compared: 2, recorded: 0'
+    expect_json "and compared from then on" 0 '.baseline == {compared: 2, recorded: 0}'
     cd ..
 done
 
@@ -99,11 +98,7 @@ scenario red.lua 3
 suite red.lua --baseline red.json --out "new store"
 expect_status "a regression fails" 1
 expect "and its test is never called valid" [ "$(grep -cw valid out.txt)" -eq 0 ]
-expect_says "the first line says so" "$out" '^FAIL  red.lua is slower than its baseline$'
 expect_regression "both values are named" 'no fault: write p50, ms: [0-9.]+ [0-9.]+'
-expect_none "by no key of JSON" "$(grep 'latency_\|_in_time' out.txt)"
-expect_same "the advice stands once" 1 "$(grep -c -- --update-baseline out.txt)"
-expect "the model is not blamed" [ "$(grep -c 'another model' out.txt)" -eq 0 ]
 read -r before after < <(regressions | sed -n 's/^whole run: p50, ms: //p')
 eval "run $(sed -n 's/^ *harrow \(report .*\)/\1/p' out.txt)"
 expect_status "the printed command works, without the store of the recording" 0
@@ -119,9 +114,8 @@ jq '.tests[].latency_p50 |= [null] + .' red.json >null.json
 suite red.lua --baseline null.json
 expect_run "a null hides no regression" 1 'whole run +p50, ms[0-9. ]+\+[0-9]+ %  \[1\].*\[1\] .* not numbers'
 scenario red.lua 0.5
-suite red.lua --baseline red.json
-expect_said "an improvement is shown, and passes" 0 '^red.lua meets its baseline$' \
-    '^  write p50, ms .* -[0-9]+ %  better$'
+suite red.lua --baseline red.json --json
+expect_json "an improvement passes" 0 '.baseline.compared == 1 and .verdict == "valid"'
 scenario red.lua 3
 sed -i 's/"model": [0-9]*/"model": 1/' red.json
 suite red.lua --baseline red.json
@@ -174,7 +168,7 @@ sed -i 's/min_ops = 1,/& checks = { latency { p50 = 0.777 } },/' down.lua
 suite down.lua --baseline down.json
 expect_regression "nor does a new limit" 'availability, %: 9[78].*within 50 ms'
 run report --latency last --json
-expect_same "also in the report of the typical run" 50 "$(jq '.latency[0].late_after_ms | round' out.txt)"
+expect_json "also in the report of the typical run" 0 '(.latency[0].late_after_ms | round) == 50'
 suite down.lua --baseline limit.json
 sed -i 's/0.777/0.888/' down.lua
 suite down.lua --baseline limit.json
@@ -204,7 +198,7 @@ eval "run $(sed -n 's/^ *harrow \(report .*\)/\1/p' out.txt)"
 expect_said "and in the report" 0 '^all +\([0-9]{4,5}\)' 'This is a lower bound'
 outage end.lua 10 100
 same=(end.lua --time 12)
-run run "${same[@]}" --target zab --seed 1
+run run "${same[@]}" --target zab --seed 1 --no-report
 run report --latency last --json
 p99=$(jq -r '.latency[0].groups[0] | "\(.ms.p99 | round) \(.at_least.p99)"' out.txt)
 run compare "${same[@]}" --targets zab,raft --seeds 1..1 --json

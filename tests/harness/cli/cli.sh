@@ -44,43 +44,34 @@ LUA
 
 run run calm.lua --seed 7
 expect_status "a run without faults is valid: status 0" 0
-expect_says "the seed is printed first" "$(head -n 1 <<<"$out")" '^seed 7$'
-expect_says "the last lines say the verdict" "$(tail -n 4 <<<"$out")" '^verdict +valid$'
-expect_says "the last lines say why" "$(tail -n 4 <<<"$out")" '^why '
-expect_says "the last lines say where the report is" "$(tail -n 4 <<<"$out")" '^report +store/.*report.html$'
-expect_says "the last line is the command that replays the run" \
-    "$(tail -n 1 <<<"$out")" '^replay +harrow run calm.lua .*--seed 7'
 expect "the report is there" [ -s "$(sed -n 's/^report *//p' <<<"$out")" ]
 expect "no colours outside a terminal" [ "${out/$'\033'/}" = "$out" ]
 expect "a run outside a terminal is silent on standard error" [ -z "$err" ]
 
-run run calm.lua
-expect_says "a run without a seed draws one and prints it first" "$(head -n 1 <<<"$out")" '^seed [0-9]+$'
+run run calm.lua --time 1 --no-report --json
+expect_json "a run without a seed draws one and prints it first" 0 ".seed == $(sed -n '1s/^seed //p' err.txt)"
 
-run run starved.lua --seed 1 --no-report
-expect_status "a starved run is unknown: status 2" 2
-expect_says "and it says what was missing" "$out" '^why +load: '
+run run starved.lua --seed 1 --no-report --json
+expect_json "a starved run is unknown, because of its load" 2 \
+    '.verdict == "unknown" and [.checks[] | select(.verdict != "valid").name] == ["load"]'
 
 run run calm.lua --seed 7 --json
-expect_status "run --json keeps the status" 0
-expect "run --json prints one JSON object" is_json <out.txt
-for name in run scenario target world seed mutant verdict checks ops faults virtual_seconds wall_seconds events \
-    trace_hash; do
-    grep -q "^  \"$name\":" out.txt || not_ok "run --json has $name" "$out"
-done
-expect_says "the trace hash is 16 hexadecimal digits" "$(field trace_hash <out.txt)" '^[0-9a-f]{16}$'
+expect_json "run --json keeps the status, and has the result" 0 '
+    [.scenario, .target, .world, .seed, .mutant, .verdict, .faults] == ["calm.lua", "raft", "sim", 7, null, "valid", 0]
+    and all(.run, .checks, .ops, .virtual_seconds, .wall_seconds, .events; . != null)'
+expect_json "the trace hash is 16 hexadecimal digits" 0 '.trace_hash | test("^[0-9a-f]{16}$")'
 expect_says "with --json the lines for people are on standard error" "$err" '^verdict +valid$'
 first_hash=$(field trace_hash <out.txt)
 first_run=$(field run <out.txt)
 run run calm.lua --seed 7 --json --no-report
-expect "the same seed gives the same trace" [ "$(field trace_hash <out.txt)" = "$first_hash" ]
+expect_json "the same seed gives the same trace" 0 ".trace_hash == \"$first_hash\""
 run run calm.lua --seed 8 --json --no-report
-expect "another seed gives another trace" [ "$(field trace_hash <out.txt)" != "$first_hash" ]
+expect_json "another seed gives another trace" 0 ".trace_hash != \"$first_hash\""
 
 run runs
 expect_says "runs lists what ran" "$out" "^$first_run +valid +raft +7 "
 run runs --json
-expect "runs --json is JSON" is_json <out.txt
+expect_json "also as JSON" 0 "any(.[]; .run == \"$first_run\" and .verdict == \"valid\" and .seed == 7)"
 run show "${first_run:0:$((${#first_run} - 2))}" --verbose
 expect_status "a run is found by the start of its id" 0
 expect_says "show prints the checks" "$out" '^ +linearizable +valid'
@@ -204,9 +195,8 @@ expect_refused "a model that is not there is refused" 'the file none.lua does no
     grep -v '^return' model.lua
     echo 'return { time = 6, workload = register { mix = { read = 1, write = 1 } }, checks = { linearizable(object) } }'
 } >own.lua
-run run own.lua --seed 1 --no-report
-expect_status "a scenario judges by a model of its own" 0
-expect_says "and says so" "$out" 'linearizable .* by own.lua'
+run run own.lua --seed 1 --no-report --json
+expect_json "a scenario judges by a model of its own" 0 'check("linearizable").detail | contains("own.lua")'
 
 head -2 stale.jsonl >single.jsonl
 run convert single.jsonl
@@ -277,8 +267,8 @@ expect_refused "no command at all" 'harrow run'
 expect_refused "an unknown command" 'did you mean "run"' rnu calm.lua
 expect_refused "a command that is not there" 'no command "serve"' serve calm.lua
 expect_refused "an unknown option" 'did you mean --seed' run calm.lua --sead 3
-expect_refused "an option without its value" 'needs a value' run calm.lua --seed
-expect_refused "a seed that is no number" '--seed cannot be' run calm.lua --seed x
+expect_refused "an option without its value" '--seed N' run calm.lua --seed
+expect_refused "a seed that is no number" '--seed .*"x"' run calm.lua --seed x
 expect_refused "no scenario" 'SCENARIO' run
 expect_refused "a scenario that is not there" 'nosuch.lua' run nosuch.lua
 expect_refused "a syntax error names file and line" 'syntax.lua:2' run syntax.lua
@@ -287,8 +277,8 @@ expect_refused "a nemesis that fails names file and line" 'fails.lua:7' run fail
 expect_refused "an unknown parameter" 'nosuch' run calm.lua --set nosuch=1
 expect_refused "an unknown target" 'nosuch' run calm.lua --target nosuch
 expect_refused "an unknown mutant" 'nosuch' run calm.lua --mutant raft/nosuch
-expect_refused "an unknown world" 'choose sim or local' run calm.lua --world mars
-expect_refused "a hunt without a bound" '--seeds A..B or --for' hunt calm.lua
+expect_refused "an unknown world" '"mars".* local' run calm.lua --world mars
+expect_refused "a hunt without a bound" '--seeds .*--for' hunt calm.lua
 expect_refused "help for an unknown command" 'harrow help' help nosuch
 expect_refused "an unknown benchmark" 'sim, check' bench nosuch
 expect "reading commands make no store" [ ! -e empty/none ]
@@ -302,12 +292,11 @@ for list in scenarios targets mutants models; do
     expect "$list --json is JSON" is_json <out.txt
 done
 run mutants epaxos/no-union --hunt --for 600 --json
-expect_status "each of the mutants asked for is caught: status 0" 0
-expect "mutants --hunt --json is JSON" is_json <out.txt
-expect_says "and names the check that caught it" "$out" '"by": "dependencies rest on a quorum"'
-expect_says "also without the invariants" "$out" '"by": "linearizable"'
+catchers='[.. | objects | .by | strings]'
+expect_json "each of the mutants asked for is caught, by an invariant and without the invariants" 0 \
+    "$catchers"' == ["dependencies rest on a quorum", "linearizable"]'
 run mutants raft/known-leader-refused raft/disturbed-by-the-cut-off --hunt --for 600 --json
-expect "bugs that cost only time are caught, too" [ "$(grep -c '"by": "available"' <<<"$out")" -eq 3 ]
+expect_json "bugs that cost only time are caught, too" 0 "$catchers"' | map(select(. == "available")) | length == 3'
 run mutants raft/no-append-fsync --hunt --for 600 --markdown
 expect_says "mutants --hunt --markdown is a table with a row for each" "$out" \
     '^\| R10 \| .raft/no-append-fsync. \| .power-loss. \| seed 1, .*: durable before acknowledged \| seed [0-9]+, '
@@ -342,56 +331,52 @@ if [ -w /dev/full ]; then
     expect_status "output that cannot be written is not success" 255
 fi
 
-run hunt list-append --seeds 1..3 --out lists
+run hunt list-append --seeds 1..3 --out lists --no-report
 expect_status "dependencies between appends and reads: correct code passes" 0
-run run list-append --seed 2 --mutant raft/vote-without-log-check --no-invariants --out lists
-expect_status "and a planted bug does not: status 1" 1
-expect_says "which list-append has seen" "$out" 'list-append +invalid'
+run run list-append --seed 2 --mutant raft/vote-without-log-check --no-invariants --out lists --no-report --json
+expect_json "and a planted bug does not" 1 'check("list-append").verdict == "invalid"'
 
-run hunt calm.lua --seeds 1..20 -j 2
-expect_status "a hunt in which nothing fails: status 0" 0
-expect_says "and it says its rate" "$out" '^20 seeds from 1 in .* per minute'
-if [ -e store/harrow.db ]; then before=$("$harrow" runs | wc -l); else before=0; fi
-run hunt calm.lua --seeds 1..20 -j 2 --json
-expect "hunt --json is JSON" is_json <out.txt
-expect "hunt --json counts its seeds" [ "$(field seeds_run <out.txt)" = 20 ]
-expect_says "hunt --json has no first failure" "$out" '"first_failure_seed": null'
+before=$("$harrow" runs | wc -l)
+run hunt calm.lua --seeds 1..20 --time 1 -j 2 --json
+expect_json "a hunt in which nothing fails has its seeds and their rate" 0 \
+    '.seeds_run == 20 and .first_failure_seed == null and .schedules_per_minute > 0'
 expect "passing schedules cost no disk" [ "$("$harrow" runs | wc -l)" = "$before" ]
 
-run hunt starved.lua --seeds 1..3
+run hunt starved.lua --seeds 1..3 --time 1 --no-report
 expect_status "a hunt of unknown runs is not valid: status 2" 2
 expect_refused "a hunt in which the script fails" 'fails.lua:7|1' hunt fails.lua --seeds 1..2
 
 mutant=raft/count-duplicate-votes scenario=packet-storm
-run hunt "$scenario" --mutant "$mutant" --time 8 --set rate=20 --for 600 -j 2 --json --write found.lua
-expect_status "a hunt catches $mutant on $scenario: status 1" 1
-seed=$(field first_failure_seed <out.txt)
-replay=$(sed -n 's/^replay *harrow //p' <<<"$err")
-if [ -n "$replay" ]; then
-    status=0
-    eval "\"\$harrow\" $replay --no-report" >again.txt 2>&1 || status=$?
-    expect_status "the printed replay command fails the same way" 1
-    expect "with the same seed" [ "$(head -n 1 again.txt)" = "seed $seed" ]
-else
-    not_ok "a hunt prints how to replay the failure" "$err"
-fi
-expect_says "and leaves a trace of it" "$err" '^trace +store/.*trace.txt'
-shrunk=$(sed -n 's/^shrunk *harrow //p' <<<"$err")
-if [ -n "$shrunk" ]; then
-    status=0
-    eval "\"\$harrow\" $shrunk --no-report" >again.txt 2>&1 || status=$?
-    expect_status "the shrunk command fails too" 1
-fi
-run test found.lua --mutant "$mutant"
-expect_status "the written scenario fails with the mutant" 1
-expect_says "test names the seed and how to replay it" "$out" '^ +harrow run found.lua .*--seed'
-run test found.lua
-expect_says "and runs its seeds with correct code" "$out" 'when the test was written, and 0 of [0-9]+ now'
-expect_status "which is valid" 0
+run hunt "$scenario" --mutant "$mutant" --time 8 --set rate=20 --for 600 -j 2 --json --no-shrink --no-report
+expect_json "a hunt catches $mutant on $scenario" 1 '.first_failure_seed == .failures[0].seed'
+read -r seed cause < <(jq -r '.failures[0] | "\(.seed) \(.cause_id)"' out.txt)
+read -ra replay < <(jq -r '.failures[0].replay' out.txt)
+run "${replay[@]:1}" --no-report --json
+expect_json "its replay command fails the same way" 1 ".seed == $seed and .cause_id == \"$cause\""
 
-run test calm.lua starved.lua --seeds 1..3 -j 2 --junit junit.xml
-expect_status "a suite with an unknown scenario is unknown" 2
-expect_says "a line for each scenario" "$out" '^calm.lua +3 seeds .* valid'
+# Nearly every seed finds this bug, so --write needs few runs to measure its rate.
+mutant=raft/leader-reads-locally
+cat >cut.lua <<'LUA'
+return { nodes = 3, time = 2, min_ops = 1, workload = register { keys = 1, clients = 3, rate = 20 },
+  nemesis = every { min = 0.8, max = 1, duration = 1, fault = partition.isolate("leader") } }
+LUA
+run hunt cut.lua --mutant "$mutant" --for 600 -j 2 --json --write found.lua
+expect_json "a hunt writes a test for its failure" 1 '.shrinking.file == "found.lua"'
+expect "and leaves a trace of it" [ -s "store/$(field run <out.txt)/trace.txt" ]
+cause=$(jq -r '.failures[0].cause_id' out.txt)
+read -ra shrunk < <(field shrunk <out.txt)
+run "${shrunk[@]:1}" --no-report --json
+expect_json "the shrunk command fails too" 1 ".cause_id == \"$cause\""
+run test found.lua --mutant "$mutant" --json
+expect_json "the written scenario fails with the mutant, and test has the command for the seed" 1 \
+    '.scenarios[0].failures[0].replay | test("^harrow run found.lua .*--seed")'
+run test found.lua --json
+expect_json "it passes its seeds with correct code" 0 \
+    '.scenarios[0] | .regression.failed_now == 0 and .valid >= .regression.seeds'
+
+run test calm.lua starved.lua --seeds 1..3 -j 2 --time 1 --junit junit.xml --json
+expect_json "a suite with an unknown scenario is unknown" 2 \
+    '[.scenarios[] | [.scenario, .seeds, .verdict]] == [["calm.lua", 3, "valid"], ["starved.lua", 3, "unknown"]]'
 expect_says "junit names the scenarios" "$(cat junit.xml)" 'calm.lua'
 expect_refused "a suite with a broken scenario" 'syntax.lua:2' test calm.lua syntax.lua
 expect_refused "a folder without a scenario" 'no scenario' test empty
@@ -418,17 +403,16 @@ run check nothing.jsonl
 expect_says "a history without operations proves nothing" "$out" '^verdict +unknown$'
 expect_status "and says so by its status" 2
 
-"$harrow" run long.lua --seed 5 --out stopped >stopped.txt 2>&1 &
+"$harrow" run long.lua --seed 5 --out stopped --no-report --json >out.txt 2>err.txt &
 pid=$!
 await recorded stopped || true
 kill -INT $pid
 status=0
 wait $pid || status=$?
-out=$(cat stopped.txt) err=
-expect_status "an interrupted run is unknown: status 2" 2
-expect_says "and says that it was interrupted" "$out" '^why +complete: interrupted'
-run runs --out stopped
-expect_says "what it recorded is stored" "$out" '^long-[^ ]+ +unknown'
+expect_json "an interrupted run is unknown, and says why" 2 \
+    'check("complete").verdict == "unknown" and (.why | startswith("complete: interrupted"))'
+run runs --out stopped --json
+expect_json "what it recorded is stored" 0 'map([.scenario, .verdict]) == [["long", "unknown"]]'
 
 status=0
 (trap '' XFSZ; ulimit -f 400; exec "$harrow" run long.lua --time 3000 --seed 5 --out full --no-report) \

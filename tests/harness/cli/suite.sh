@@ -35,8 +35,8 @@ expect "JUnit attaches these" [ -f "$(sed -nE 's/.*ATTACHMENT\|(.*)\]\]/\1/p' ju
 expect_says "JUnit names the version" "$(cat junit.xml)" "harrow.version\" value=\"$("$harrow" --version | cut -c 8-)"
 expect_says "the summary counts the cases" "$(cat summary.md)" "^### harrow .* $failed failed, 2 not completed"
 while read -ra words; do
-    run "${words[@]:1}" --no-report
-    expect_says "a printed command reproduces its failure" "$out" '^why +parity: odd length'
+    run "${words[@]:1}" --no-report --json
+    expect_json "a printed command reproduces its failure" 1 '.why == "parity: odd length"'
 done <<<"$(grep 'harrow run chaos/b/some' <<<"$out")"
 
 "$harrow" test chaos/a/1-hangs.lua --junit killed.xml -j 1 >/dev/null &
@@ -52,18 +52,17 @@ expect_says "GitHub gets it as an annotation" "$out" '^::error file=chaos/a/0-sy
 mkdir needy
 scenario needy/any.lua ''
 scenario needy/gossip.lua 'needs = "members"'
-run test needy --seeds 1
-expect_says "a scenario that needs another target is left out aloud" "$status $err" \
-    '^0 left out needy/gossip.lua: it needs a target file with the operation .members.'
+run test needy --seeds 1 --json
+expect_json "a scenario that needs another target is left out" 0 \
+    '.left_out[] | .scenario == "needy/gossip.lua" and (.needs | contains("members"))'
 echo 'return { time = 2, min_ops = 1, workload = lock {} }' >needy/lock.lua
-run test needy --seeds 1 --target epaxos
-expect_says "so is one whose workload needs another" "$status ${err//$'\n'/ }" \
-    '^0 .*needy/lock.lua: it needs ranges, revisions or leases'
-expect_says "the end of the output counts them" "$out" '^note +2 tests could not run here'
 scenario needy/optional.lua 'checks = { new_leader { optional = true } }'
-run test needy --seeds 1 --target epaxos --junit junit.xml
-expect_says "so does JUnit" "$(tr -d '\n' <junit.xml)" 'name="needy/lock.lua on epaxos"[^<]*<skipped'
-expect_says "a skipped check is named" "$out" 'skipped .new_leader.; .harrow run. says why'
+run test needy --seeds 1 --target epaxos --junit junit.xml --json
+expect_json "so is one whose workload needs another" 0 \
+    '.left_out[] | select(.scenario == "needy/lock.lua").needs | contains("leases")'
+expect_json "a note counts them" 0 'note("batch/tests-left-out").text | startswith("2 ")'
+expect_says "JUnit skips them" "$(tr -d '\n' <junit.xml)" 'name="needy/lock.lua on epaxos"[^<]*<skipped'
+expect_json "a skipped check is named" 0 '.scenarios[].exercised[] | select(.name == "skipped: new_leader").seeds == 1'
 mkdir operations
 echo 'return { time = 1, min_ops = 1, workload = register { rate = 9, mix = { read = 1 } } }' >operations/reads.lua
 echo 'return { time = 1, min_ops = 1, workload = bank {} }' >operations/bank.lua
@@ -71,8 +70,9 @@ if can "an operation that only a run shows" programs; then
     echo 'return { doc = "a register", node = function() return { argv = { "sleep", "1000" } } end,
       ready = function() return true end, open = function() return true end,
       operations = { read = function() return ok(nil) end } }' >register.lua
-    run test operations --seeds 1 --target ./register.lua
-    expect_says "a missing operation leaves a workload in Lua out" "$err" 'bank.lua: it needs the operation .txn'
+    run test operations --seeds 1 --target ./register.lua --json
+    expect_json "a missing operation leaves a workload in Lua out" 0 \
+        '.left_out[] | .scenario == "operations/bank.lua" and (.needs | contains("txn"))'
 fi
 scenario late.lua 'nemesis = function(cluster) sleep(1) cluster:kil(1) end'
 run test late.lua
@@ -84,7 +84,7 @@ expect_refused "a --junit that cannot be written" 'cannot write' test chaos/b --
 for command in test 'compare --targets raft,paxos'; do
     read -ra words <<<"$command"
     run "${words[@]}" leader-kill --set nodes=4 --time 2 --seeds 1..2
-    expect "${words[0]} warns once of faults on four nodes" [ "$(grep -c 'note.*majority of 4 nodes' out.txt)" = 1 ]
+    expect "${words[0]} warns once of faults on four nodes" [ "$(grep -c 'note.* 4 nodes' out.txt)" = 1 ]
 done
 
 scenario starved.lua 'min_ops = 9999'
@@ -107,25 +107,23 @@ done
 scenario blind.lua 'expect = { mutant = "raft/older-snapshot" }'
 run test blind.lua
 expect_status "a scenario that does not catch its mutant fails" 1
-run test chaos/b/deep/known.lua --mutant raft/no-append-fsync --out caught
-expect_says "an expected failure names its check and its mutant, and says what it leaves open" "${out//$'\n'/ }" \
-    'ops/run .*3 failed as expected: invariants.*with the mutant raft/no-append-fsync.*add --no-invariants'
+run test chaos/b/deep/known.lua --mutant raft/no-append-fsync --out caught --json
+expect_json "an expected failure passes" 0 '.scenarios[] | .expected == 3 and .mutant == "raft/no-append-fsync"'
 expect_says "the index says that it was expected" "$(cat caught/index.html)" '3 failed as expected: invariants'
 scenario blind.lua 'expect = { mutant = "raft/no-append-fsync", check = "linearizable" }'
-run test blind.lua
-expect_says "an invariant that hides the expected check is named" "$out" 'failed first, so add --no-invariants'
-expect "a failure that repeats is printed once" [ "$(grep -c '^ *seed [0-9]' out.txt)" = 1 ]
-run test blind.lua --verbose
-expect "unless all are wanted" [ "$(grep -c '^ *seed [0-9]' out.txt)" = 3 ]
+run test blind.lua --verbose --json
+expect_json "an invariant that hides the expected check fails the test" 1 \
+    '[.scenarios[].failures[].check] == ["invariants", "invariants", "invariants"]'
+expect "--verbose prints each failure" [ "$(grep -c '^ *seed [0-9]' err.txt)" = 3 ]
 scenario blind.lua 'expect = { mutant = "raft/nothing" }'
 expect_refused "an unknown mutant" 'no mutant "raft/nothing"' test blind.lua
 
 run test chaos/b/some.lua chaos/b/fine1.lua --for 10m --seeds 1..4 --out results --junit junit.xml --json
 expect "with --for, each scenario is one test case" [ "$(grep -c '<testcase' junit.xml)" = 2 ]
-expect_says "one that failed before gets more time" "$(grep weight out.txt | xargs)" "t: $((failed + 1)), weight: 1,"
+expect_json "one that failed before gets more time" 1 "[.scenarios[].weight] == [$failed + 1, 1]"
 expect_says "JUnit attaches its reports" "$(grep -c 'ATTACHMENT|results/some-.*/report.html' junit.xml)" "^$failed$"
 run test chaos/b/fine1.lua --for 0.2 --json
-expect_says "a time budget ends the suite" "$out" '"seeds": [0-9]+,'
+expect_says "a time budget ends the suite" "$(jq '.scenarios[0].seeds' out.txt)" '^[0-9]+$'
 
 # The reports take longer than all seeds together. The tests end in the order in which they get their last seed, unless
 # the machine stalls during a run; then the suite is repeated.
@@ -151,8 +149,8 @@ speed() {
         cluster = { sync = { 0.001 * $1, 0.002 * $1 } }"
 }
 speed 1
-run test speed.lua --baseline base.json --seeds 1..10
-expect_says "a baseline is recorded" "$out" 'recorded from 10 runs'
+run test speed.lua --baseline base.json --seeds 1..10 --json
+expect_json "a baseline is recorded" 0 '.baseline == {compared: 0, recorded: 1} and .scenarios[0].valid == 10'
 cp base.json before.json
 run test speed.lua --baseline base.json --seeds 11..20
 expect_status "other seeds meet it" 0

@@ -16,9 +16,8 @@ return { doc = "a test", coverage = { $2 },
 END
 }
 
-hunt() { # target, options...
-    run hunt short.lua --target "./$1.lua" -k --no-shrink "${@:2}"
-}
+hunt_with_report() { run hunt short.lua --target "./$1.lua" -k --no-shrink "${@:2}"; } # target, options...
+hunt() { hunt_with_report "$@" --no-report; }
 
 functions_that_ran() { sed -n 's/^FNDA:1,//p' "$1" | sort | xargs; }
 saved() { jq -c "$2" "store/coverage/$1.json"; }
@@ -29,7 +28,7 @@ check_against_gcov() {
     ./counted >/dev/null
     gcov --json-format --stdout work.o library.o >gcov.json
     target plain 'libraries = { "libwork.so" }' HERE/work
-    hunt plain --seeds 1
+    hunt_with_report plain --seeds 1
     expect_same "the functions that ran are those of gcov, also in a library, a child and after an exec" \
         "$(functions_that_ran store/coverage/plain.info)" \
         "$(jq -r '.files[].functions[] | select(.execution_count > 0).name' gcov.json | sort | xargs)"
@@ -146,10 +145,10 @@ check_order_and_shards() {
     truncate -s -5 "$journal"
     hunt random --seeds 1..4 --shard 1/2 --out shards
     expect_says "a shard that was killed in its last run resumes" "$err" 'resumed  1 run'
-    run merge shards --out merged
+    run merge shards --out merged --no-shrink --no-report
     expect_same "shards merge to the same result" "$whole" "$(cat merged/coverage/random.{json,info})"
     rm "$journal"
-    run merge shards --out partial
+    run merge shards --out partial --no-shrink --no-report
     expect_says "a shard without a journal merges, with a note" "$out" 'the coverage of 2 of the 4 runs is not known'
 }
 

@@ -27,11 +27,11 @@ fi
 
 run run rolling.lua --seed 4
 expect_said "a run names the role" 1 'began within 0\.[0-9] s of the kill of the leader, n3 '
-run explain last --verbose
-expect_said "the kill of the leader is needed, although other seeds have other leaders" 0 \
-    'The failure needs the kill of the leader \(n3\)' 'yes .* n3 killed \(the leader\)' 'no .* n1 killed \(a follower\)'
-run explain last --json
-expect_same "the JSON has the roles" "follower follower leader" "$(jq -r '.contrast.faults[].role' out.txt | xargs)"
+run explain last --verbose --json
+expect_json "the kill of the leader is needed, although other seeds have other leaders" 0 \
+    '[.contrast.faults[] | [.role, .needed]] == [["follower", "no"], ["follower", "no"], ["leader", "yes"]]'
+expect_said "the text names the roles" 0 'needs the kill of the leader \(n3\)' 'n3 killed \(the leader\)' \
+    'n1 killed \(a follower\)'
 
 picture=$(grep -oh '{"bands":[^<]*' store/*/report.html | head -n 1)
 expect_same "the page draws the slowness to scale" true "$(jq '[.ticks[] | select(.time)] | sort_by(.time) |

@@ -12,5 +12,5 @@ advice=$(jq -r '[.causes[]] | max_by(.count).common.avoid' out.txt)
 expect_says "a bug in membership changes is avoided without them" "$advice" '^--set members=false'
 # shellcheck disable=SC2086
 hunt --seeds 1..100 $advice
-expect_same "and no seed fails with that advice" '[100,0]' "$(jq -c '[.seeds_run, .seeds_failed]' out.txt)"
+expect_json "and no seed fails with that advice" 0 '.seeds_run == 100 and .seeds_failed == 0'
 finish

@@ -26,8 +26,9 @@ scenario 'nemesis = anything { faults = { "kill", "loss" } }'
 draws 3 s.lua --set faults=-kill
 expect_same "an exclusion narrows the option" "$(found '(network|process|partition|disk)\.[a-z]+')" network.loss
 scenario 'nemesis = { anything { faults = "kill" }, every { fault = process.pause(), after = 99 } }'
-run run s.lua --seed 1 --no-report
-expect_run "a written nemesis beside it must still have an effect" 2 'nemesis 1 of'
+run run s.lua --seed 1 --no-report --json
+expect_json "a written nemesis beside it must still have an effect" 2 \
+    'check("faults") | .verdict == "unknown" and (.detail | contains("nemesis 1 of"))'
 
 refused() { scenario "nemesis = $1" && expect_refused "$1" "$2" run s.lua --seed 1 --no-report; }
 refused 'anything { faults = { "kil" } }' 'anything: faults=kil: .* kill,'
@@ -44,12 +45,12 @@ scenario 'nodes = 3, time = 6, nemesis = anything { faults = { "kill", "clock", 
     end
     return true
   end) }'
-run hunt s.lua --seeds 1..40 --keep-going --no-report -j 1
-expect_run "a hunt says which fault the failing seeds share" 1 'faults=[a-z,]*-kill'
+run hunt s.lua --seeds 1..40 --keep-going --no-report -j 1 --json
+expect_json "a hunt says which fault the failing seeds share" 1 '.causes[].common.avoid | test("faults=[a-z,]*-kill")'
 shrink_into found.lua shrink last --runs 60 --no-report -j 1
 expect_same "shrinking leaves one fault" "$(grep -c '", at = ' found.lua)" 1
-run run found.lua --no-report
-expect_run "and keeps the scenario's check" 1 'a node was killed'
+run run found.lua --no-report --json
+expect_json "and keeps the scenario's check" 1 'check("no kills").detail == "a node was killed"'
 
 target() { # OPERATIONS, FIELDS
     echo "local function serve() return ok(nil) end

@@ -64,7 +64,8 @@ if [ "${1:-}" = timings ]; then
 fi
 
 run run s.lua --target ./store.lua --seed 1 --no-report --set jitter=0
-run explain last -j 2 --verbose
-expect_says "equal runs count once" "$out" 'unknown +1 of 1 +0 of 1 +[-0-9 of]+ 2.25 to'
-expect_says "the line of the cause is shown" "$out" 'dropped the <b>lease'
+run explain last -j 2 --json
+expect_json "equal runs count once" 0 '.contrast.faults[] | select(.time == 2.25) |
+    .needed == "unknown" and .with == {runs: 1, failed: 1} and .without == {runs: 1, failed: 0}'
+expect_json "the line of the cause is shown" 0 'any(.lines[]; .text | contains("dropped the <b>lease"))'
 finish

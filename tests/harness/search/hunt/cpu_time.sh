@@ -14,11 +14,10 @@ END
 echo 'return { nodes = 1, time = 1, min_ops = 1, workload = register { mix = { read = 1 } } }' >reads.lua
 
 run hunt reads.lua --target ./idle.lua --seeds 1..3 -j 2 --no-report --json
-expect_same "the time is split" "$(jq -c '.cpu_seconds | map_values(select(. > 0)) | keys' out.txt)" \
-    '["harrow","sleep in nodes"]'
-expect_same "harrow's time includes the kernel's" true \
-    "$(jq '0 < .kernel_cpu_seconds and .kernel_cpu_seconds < .cpu_seconds.harrow' out.txt)"
-expect "the rate counts all seeds" between "$(jq '.seeds_per_cpu_minute * (.cpu_seconds | add) / 60' out.txt)" 2.9 3.1
+expect_json "the time is split" 0 '(.cpu_seconds | map_values(select(. > 0)) | keys) == ["harrow", "sleep in nodes"]'
+expect_json "harrow's time includes the kernel's" 0 \
+    '0 < .kernel_cpu_seconds and .kernel_cpu_seconds < .cpu_seconds.harrow'
+expect_json "the rate counts all seeds" 0 '.seeds_per_cpu_minute * (.cpu_seconds | add) / 60 | . >= 2.9 and . <= 3.1'
 run hunt reads.lua --seeds 1..3 --no-report --json
-expect_none "a bundled protocol has neither" "$(grep cpu_ out.txt)"
+expect_json "a bundled protocol has neither" 0 '.seeds_run == 3 and all(keys[]; contains("cpu_") | not)'
 finish

@@ -11,21 +11,21 @@ for target; do
     expect_status "$target passes each kind of focused run" 0
 done
 
-finds() { # kind, planted bug, pattern of the reason
-    run hunt --set "focus=$1" --mutant "$2" --seeds 1..10 --no-invariants --no-shrink --no-report
-    expect_said "focus=$1 finds $2" 1 "^why +$3"
+finds() { # kind, planted bug, pattern of the check, pattern of the reason
+    run hunt --set "focus=$1" --mutant "$2" --seeds 1..10 --no-invariants --no-shrink --no-report --json
+    expect_json "focus=$1 finds $2" 1 ".failures[0] | (.check | test(\"^$3\")) and (.why | test(\"${4:-}\"))"
 }
 for bug in half-transaction less-or-equal else-is-skipped lease-leaves-keys past-is-present; do
-    finds steps "store/$bug" 'the store follows its model: .* instead of'
+    finds steps "store/$bug" 'the store follows its model' 'instead of'
 done
 finds calm raft/one-node-refuses-writes '(success|latency|recovers)'
 finds competition raft/no-writes-after-failover '(majority_serves|recovers)'
 finds catch_up raft/follower-never-catches-up '(expectations|recovers)'
 
-fails_with() { # kind, what, change of the scenario, pattern of the reason
+fails_with() { # kind, what, change of the scenario, the limit or the expectation that fails
     "$harrow" draw --set "focus=$1" --seed 1 | sed "$3" >changed.lua
-    run run changed.lua --seed 1 --no-report
-    expect_said "focus=$1 notices $2" 1 "^why +.*$4"
+    run run changed.lua --seed 1 --no-report --json
+    expect_json "focus=$1 notices $2" 1 ".why | contains(\"$4\")"
 }
 fails_with calm 'slow answers' 's/latency = 0.005/latency = 0.1/' 'p90'
 fails_with transfers 'a transfer that has no effect' 's/cluster:transfer(successor)//' 'a transfer needs no election'

@@ -12,8 +12,7 @@ scenario() { # NEMESIS [FIELDS]: writes s.lua
 traced() { # NEMESIS [FIELDS]: runs it, and leaves its events in trace.txt
     scenario "$@"
     run run s.lua --seed 1 --no-report
-    run replay last
-    cp "$(sed -nE 's/^trace +([^ ]+).*/\1/p' out.txt)" trace.txt
+    run replay last --trace trace.txt --json
 }
 once() { echo "every { min = 1, max = 1, times = 1, duration = 2, fault = $1 }"; }
 of_faults() { echo "checks = { check('windows', function(h) local f = h:faults() return $1 end) }"; }
@@ -67,23 +66,23 @@ expect_refused "a test of liveness that is too short to fail" 'needs a time of m
     draw --set quorum=true --set workload=register --set time=5
 
 scenario 'function() end' 'min_ops = between(1, 2) * 1000 - 999'
-run hunt s.lua --seeds 1..12
-expect_says "unknown runs are counted by reason" "$out" '^ +[0-9]+  faults: no fault started$'
-expect_says "each reason by itself" "$out" '^ +[0-9]+  load: too few operations succeeded$'
-run hunt s.lua --seeds 1..2 --set nodes=2
-expect "a hunt warns once of a cluster that survives no fault" [ "$(grep -c '^note .*2 nodes' out.txt)" = 1 ]
+run hunt s.lua --seeds 1..12 --time 1 --no-report --json
+expect_json "unknown runs are counted by reason" 2 '.unknown_reasons |
+    (keys | map(split(":")[0])) == ["faults", "load"] and ([.[].count] | add) == 12'
+run hunt s.lua --seeds 1..2 --time 1 --set nodes=2 --no-report --json
+expect_json "a hunt warns once of a cluster that survives no fault" 2 'note("scenario/cluster-size").runs == 2'
 cat >cas.lua <<'LUA'
 return { nodes = 3, time = 2, min_ops = 1, workload = generator { clients = 2, gen.stagger(0.05, gen.mix {
   gen.repeated { f = "read", key = "x" }, gen.repeated { f = "cas", key = "x", value = { 1, 2 } } }) } }
 LUA
-run hunt cas.lua --seeds 1..3
-expect_status "a hunt in which an operation never succeeded is unknown" 2
-expect_says "and names it" "$out" '^why +the operation cas never succeeded in 3 runs'
+run hunt cas.lua --seeds 1..3 --no-report --json
+expect_json "a hunt in which an operation never succeeded is unknown, and names it" 2 \
+    '.untested | length == 1 and (.[0] | test("\\bcas\\b"))'
 echo 'return { nodes = 3, time = 1, workload = register {}, nemesis = function(c) c:kill("all") end,
   client = { timeout = 0.1 }, settle = 0.1, cluster = { election_timeout = 100 } }' >dead.lua
-run hunt dead.lua --seeds 1..2
-expect_said "if no operation succeeded, none of them is blamed" 2 'the nodes never served an operation'
-expect_none "(not even the reads)" "$(grep 'the operation read' out.txt || true)"
+run hunt dead.lua --seeds 1..2 --no-report --json
+expect_json "if no operation succeeded, none of them is blamed" 2 '.untested == []'
+expect_says "but the nodes are" "$err" 'never served an operation'
 
 traced 'every { after = 2, before = 3, min = 0.5, max = 0.5, duration = 1,
     fault = network.loss { p = 1, clients = "only", from = "all" } }' "$(of_faults '#f == 1 and f[1].started == 2.5')"
@@ -110,48 +109,50 @@ expect "and only refuse connections" \
     [ "$(awk '$1 > 1.1 && /n. sends/ && !/connection refused/ { print $2 }' trace.txt | sort -u | wc -l)" = 2 ]
 # With this seed, the bit is not in the last batch, where it would look like a torn write.
 traced 'every { min = 1.5, max = 1.5, times = 1, duration = 1, fault = disk.damage(1) }'
-expect_says "a node notices lasting damage of its log" "$out" \
-    'recovers +invalid +n1 is down: .*changed durable data; leave this node down'
+expect_json "a node notices lasting damage of its log" 1 \
+    'check("recovers") | .verdict == "invalid" and (.detail | test("^n1 .*changed durable data; leave this node down"))'
 traced "$(once 'disk.restore(1, { age = 1 })')"
-expect_says "a node that was restored from an image has forgotten something" "$out" 'invalid +recovery: n1 '
+expect_json "a node that was restored from an image has forgotten something" 1 \
+    '.cause_id == "invariants/violated: recovery" and (.why | contains(": n1 "))'
 traced 'every { min = 0.01, max = 0.01, times = 1, when = "a leader was elected", fault = process.kill("there") }'
 expect "a fault hits at its moment" holds "$(time_of 'is killed') == $(time_of 'is leader')"
 scenario 'every { min = 1, max = 1, when = "a leader was erected", fault = process.kill("there") }'
 expect_refused "a misspelt moment" 'a leader was elected|harrow moments' run s.lua
 
 scenario 'function() sometimes("it began"); sometimes("it was late", now() > 100) end'
-run hunt s.lua --seeds 1..3 --json
-expect_says "a hunt counts the moments of a scenario" "$out" '"it began": 3'
-expect_says "and those of the protocol" "$out" '"a leader was elected": 3'
-expect "it lists what never happened" [ "$(sed -n '/^never/,$p' err.txt | grep -cE 'handed over|it was late')" = 2 ]
+run hunt s.lua --seeds 1..3 --no-report --json
+expect_json "a hunt counts the moments of the scenario and of the protocol, also those that never happened" 2 \
+    '.moments | [.["it began", "a leader was elected", "it was late", "a leader handed over"]] == [3, 3, 0, 0]'
 for event in '"link", at = 1, loss = 1, message = "vote", nth = 99' '"kill", at = 1, when = "a leader handed over"'; do
     scenario "timeline { { 'pause', at = 1, lasts = 1, nodes = 1 }, { $event } }"
-    run run s.lua --seed 1 --no-report
-    expect_says "an event that finds nothing to hit makes the run unknown: $event" "$out" 'faults +unknown .*#2'
+    run run s.lua --seed 1 --no-report --json
+    expect_json "an event that finds nothing to hit makes the run unknown: $event" 2 \
+        'check("faults") | .verdict == "unknown" and (.detail | contains("#2"))'
 done
 scenario 'timeline { { "kill" } }'
-expect_refused "an event without a time" 's.lua:1: timeline: event 1 needs a kind and a time' run s.lua
+expect_refused "an event without a time" 's.lua:1: timeline: event 1 .*time' run s.lua
 
 mutant=(--mutant raft/old-vote-counted)
 scenario 'every { min = 0.1, max = 0.3, duration = 1, fault = network.delay { by = { 0.3, 0.6 } } }' \
     'cluster = { election_timeout = 0.15 }'
-shrink_into small.lua hunt s.lua "${mutant[@]}" --seeds 1..20 --keep-going --no-report
-expect_says "failures are grouped by cause" "$out" '^  seed [0-9]+ and [0-9]+ more like it: invariants: election quorum'
+shrink_into small.lua hunt s.lua "${mutant[@]}" --seeds 1..20 --keep-going --no-report --json
+cause='invariants/violated: election quorum'
+expect_json "failures are grouped by cause" 1 ".causes[\"$cause\"].count > 1"
 expect_says "the shrunk run lists its events" "$(cat small.lua)" 'nemesis = timeline'
 run test small.lua
 expect_status "the correct code passes it" 0
-run run small.lua "${mutant[@]}"
-expect_says "the mutant fails in it for the same cause" "$out" '^why +invariants: election quorum'
+run run small.lua "${mutant[@]}" --json
+expect_json "the mutant fails in it for the same cause" 1 ".cause_id == \"$cause\""
 expect_says "the report of a failure explains it" "$(cat store/small-*/report.html)" 'where it showed'
 sed -n '/^-- harrow: /,/^}/p' "$tree/docs/guides/debugging.md" >example.lua
 run run example.lua "${mutant[@]}" --no-report
 run explain last --json
-expect "explain --json is JSON" is_json <out.txt
-expect "a failure is certain before it shows" holds "$(field certain <out.txt) <= $(field visible <out.txt)"
+expect_json "a failure is certain before it shows" 0 '.certain != null and .certain <= .visible'
 expect_says "and the text says since when" "$err" '^(From [0-9.]+ s, the failure was certain|.*, and certain from )'
-expect_says "it shows in the step that counts the old vote" "$err" '^=> .* gets "vote term=[0-9]+ yes"'
+expect_json "it shows in the step that counts the old vote" 0 \
+    '.steps[] | select(.offending).text | test("vote term=[0-9]+ yes")'
 run run calm --time 6 --no-report
-expect_refused "a valid run has no explanation" 'no failure to explain' explain last
+expect_refused "a valid run has no explanation" 'no failure' explain last
 cat >end.lua <<'LUA'
 -- harrow: --target raft --seed 32
 return {
@@ -169,23 +170,24 @@ return {
 }
 LUA
 run run end.lua --mutant raft/leader-reads-locally --no-report
-run explain last --verbose
-expect_says "a failure at the very end of the main phase has a curve, too" "$out" '^  from .* s  40  #'
+run explain last --json
+expect_json "a failure at the very end of the main phase has a curve, too" 0 'any(.curve[]; .failed == 40)'
 
 cat >falls.lua <<'LUA'
 return { nodes = 3, time = 4, cluster = { snapshot_entries = 4 }, workload = register { clients = 10, rate = 200 },
   nemesis = timeline { { "link", at = 1, lasts = 2, late = 0.3, late_by = 0.2 } } }
 LUA
-run run falls.lua --mutant raft/match-falls --seed 1 --no-report
-expect_says "late answers lower the commit index of a mutant" "$out" '^why +invariants: commit index rises'
-run hunt falls.lua --mutant raft/match-falls --no-invariants --seeds 1..5 -j 1
+run run falls.lua --mutant raft/match-falls --seed 1 --no-report --json
+expect_json "late answers lower the commit index of a mutant" 1 '.cause_id == "invariants/violated: commit index rises"'
+run hunt falls.lua --mutant raft/match-falls --no-invariants --seeds 1..5 -j 1 --no-report
 expect_status "without invariants, that neither crashes harrow nor harms a client" 0
 
 shrink_into blind.lua hunt --mutant multipaxos/no-promise-fsync --seeds 1..500 -j 1 --no-report
 expect_status "a hunt without a scenario finds a planted bug" 1
 run run blind.lua --mutant multipaxos/no-promise-fsync --no-report
 expect_status "and writes a scenario that shows it" 1
-run run "$tree/tests/targets/protocols/planted/multipaxos/no-promise-fsync.lua" --mutant multipaxos/no-promise-fsync
+run run "$tree/tests/targets/protocols/planted/multipaxos/no-promise-fsync.lua" --mutant multipaxos/no-promise-fsync \
+    --no-report
 run explain last --verbose
 expect_says "Paxos is explained in its own words" "$(tr -d '\n' <out.txt)" 'promises round=1 of n.* in round 1,'
 run bench hunt raft/forget-vote --seeds 1..2 --for 2000

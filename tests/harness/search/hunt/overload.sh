@@ -22,8 +22,8 @@ done
 is_found() { # target, planted bug
     local seed
     for seed in "${seeds[@]}"; do
-        run run anything --target "$1" --mutant "$2" --seed "$seed" --no-report
-        says "$out" '^why +(throughput|throughput_recovers|latency):' && [ "$status" -eq 1 ] && return
+        run run anything --target "$1" --mutant "$2" --seed "$seed" --no-report --json
+        [ "$status" -eq 1 ] && says "$(field cause_id <out.txt)" '^(throughput|throughput_recovers|latency)/' && return
     done
     return 1
 }
@@ -40,8 +40,8 @@ for set in overload=none nodes=3; do
     run draw --seed "${seeds[0]}" --set $set
     expect_said "--set $set gives an ordinary run instead" 0 'nemesis = \{$'
 done
-run hunt --seeds 1..1 --set nodes=3 --no-report
-expect_says "and a hunt says so" "$out" '^note .* no seed tests overload'
+run hunt --seeds 1..1 --set nodes=3 --no-report --json
+expect_json "and a hunt says so" 0 'note("batch/no-focused-runs").text | contains("overload")'
 expect_refused "an unknown kind is refused" 'have cpus, far, full, links, slowdown, delayed, disks, narrow, replies' \
     draw --set overload=memory
 finish

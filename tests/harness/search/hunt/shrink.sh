@@ -14,29 +14,26 @@ return {
 }
 LUA
 run run stale.lua --seed 1 --no-report --json
-original=$(field run <out.txt)
-shrink_into one.lua shrink last --runs 12 -j 1 --no-report
-expect_status "shrink takes a failure that harrow run has stored" 0
-expect_says "it says that it stopped early, and how to continue" "$out" \
-    'stopped early.*harrow shrink shrunk-[^ ]+ --runs'
+original=$(field run <out.txt) cause=$(field cause_id <out.txt)
+shrink_into one.lua shrink last --runs 12 -j 1 --no-report --json
+expect_json "shrink takes a failure that harrow run has stored, and says that it stopped early" 0 .stopped_early
 expect_says "so does the file" "$(cat one.lua)" '^-- Shrinking stopped early'
 shrink_into three.lua shrink "$original" --runs 12 -j 3 --no-report --json
-expect "--runs limits the runs" [ "$(field runs <out.txt)" -le 12 ]
+expect_json "--runs limits the runs" 0 '.runs > 0 and .runs <= 12'
 expect "the result does not depend on the number of workers" cmp -s one.lua three.lua
 shrink_into small.lua shrink last --no-report --json
-expect "shrink --json is JSON" is_json <out.txt
-expect "shrinking continues from its own result, to the end" [ "$(field stopped_early <out.txt)" = false ]
+expect_json "shrinking continues from its own result, to the end" 0 '.stopped_early == false'
 expect "which is smaller" [ "$(wc -l <small.lua)" -lt "$(wc -l <one.lua)" ]
-stored=$("$harrow" show last)
-shrink_into again.lua shrink last --no-report
+stored=$("$harrow" show last --json | field trace_hash)
+shrink_into again.lua shrink last --runs 30 --no-report
 expect_says "shrink counts the operations that the file lists" "$out" \
     " and $(grep -c ' f = ' again.lua) operations?[ ,]"
 run run small.lua --no-report --json
-expect_says "the stored run is that of the file" "$stored" "trace hash $(field trace_hash <out.txt)"
-expect_says "which fails like the original" "$err" '^why +linearizable'
+expect_json "the stored run is that of the file, which fails like the original" 1 \
+    ".trace_hash == \"$stored\" and .cause_id == \"$cause\""
 run run small.lua --set reads=index --no-report
 expect_status "and passes once the bug is fixed" 0
-expect_refused "a valid run cannot be shrunk" 'no failure to shrink' shrink last
+expect_refused "a valid run cannot be shrunk" 'no failure' shrink last
 
 cat >own.lua <<'LUA'
 return {

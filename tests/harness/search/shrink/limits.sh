@@ -9,13 +9,12 @@
 echo 'return { nodes = 3, time = 20, min_ops = 1, workload = register { rate = 100 },
   nemesis = every { min = 0.2, max = 0.4, duration = 0.1, fault = partition.one("follower") },
   checks = { check("planted", function(history) return #history < 1000 end) } }' >long.lua
-outcome() { jq -r '"\(.stopped_early) \(.out_of_time) \(.run | type)"' out.txt; }
 run run long.lua --seed 1 --no-report --json
 original=$(field run <out.txt)
 
 run shrink "$original" --for 0.000001 --write timed.lua --no-report --json
-expect_same "--for ends shrinking, and a run is stored" '0 true true string' "$status $(outcome)"
-expect_same "runs that never started do not count" 0 "$(field runs <out.txt)"
+expect_json "--for ends shrinking, and a run is stored" 0 '.stopped_early and .out_of_time and (.run | length > 0)'
+expect_json "runs that never started do not count" 0 '.runs == 0'
 run run timed.lua --no-report
 expect_status "the scenario so far fails" 1
 
@@ -24,7 +23,7 @@ await pgrep -P $!
 kill -TERM $!
 status=0
 wait $! || status=$?
-expect_same "so does a signal" '2 true false string' "$status $(outcome)"
+expect_json "so does a signal" 2 '.stopped_early and .out_of_time == false and (.run | length > 0)'
 run run signalled.lua --no-report
 expect_status "and that scenario fails, too" 1
 finish

@@ -26,6 +26,6 @@ run run cut.lua --target ./idle.lua --seed 1 --no-report
 shrink_into small.lua shrink last --runs 1 --no-report
 links='links = { ["db"] = { "app" }, ["app-1"] = { "app-2" }, ["app-2"] = { "db" } }'
 expect "the timeline names senders and receivers" grep -qF "$links" small.lua
-run run small.lua --target ./idle.lua --seed 1 --no-report
-expect_said "the written scenario injects the fault" 1 '; 1 fault;' 'planted +invalid'
+run run small.lua --target ./idle.lua --seed 1 --no-report --json
+expect_json "the written scenario injects the fault" 1 '.faults == 1 and check("planted").verdict == "invalid"'
 finish

@@ -20,6 +20,6 @@ LUA
 run run rare.lua --target ./idle.lua --seed 1 --no-report
 run shrink last --write test.lua --no-report --json
 expect_says "--write states its budget" "$err" '10 minutes of CPU time'
-expect_same "it measures until it knows the rate, and the test has enough seeds" 'false true true' \
-    "$(jq -r '.test | "\(.weak) \(.failed >= 10) \(pow(40 / 41; .seeds) < 0.01)"' out.txt)"
+expect_json "it measures until it knows the rate, and the test has enough seeds" 0 \
+    '.test | .weak == false and .failed >= 10 and pow(40 / 41; .seeds) < 0.01'
 finish
