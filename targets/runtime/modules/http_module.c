@@ -324,8 +324,8 @@ static void set_tls_options(struct http *h) {
     curl_easy_setopt(h->easy, CURLOPT_SSL_CTX_DATA, h);
     curl_easy_setopt(h->easy, CURLOPT_SSL_SESSIONID_CACHE, 0L); /* each connection makes a full handshake */
     if (!h->tls.authorities) return;
-    curl_easy_setopt(h->easy, CURLOPT_CAINFO, nullptr);
-    curl_easy_setopt(h->easy, CURLOPT_CAPATH, nullptr);
+    curl_easy_setopt(h->easy, CURLOPT_CAINFO, (char *)nullptr);
+    curl_easy_setopt(h->easy, CURLOPT_CAPATH, (char *)nullptr);
 }
 
 /* libcurl would remove "/.." from the path of a URL, and cut it at "#". Some versions also change the case of "%2f".
