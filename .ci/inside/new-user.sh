@@ -31,8 +31,8 @@ accounts_and_services >/root/before
 set -x
 as_user 'time make demo'
 as_user 'time HARROW_ALLOWED_SKIPS=/srv/allowed-skips make check'
-as_user 'tests/docs/examples.sh readme' | tee /root/example
-grep -q '^ok README.md: harrow .* --target etcd' /root/example
+as_user 'tests/docs/examples.sh readme'
+as_user '. tests/unpacked.bash; build/harrow run leader-kill --target etcd --seed 1 --out ~/store'
 
 as_user 'make --silent install PREFIX=~/.local'
 awk '/^```/ {inside = $0 == "```lua first.lua"; next} inside' README.md >~tester/first.lua
