@@ -44,16 +44,20 @@ static bool is_crowded(const struct epaxos *e, uint32_t eighths) {
 
 /* Takes a snapshot if one is due. A replica that is sending a snapshot postpones its own next snapshot, which would
  * restart the transfer, until the commands that it has executed meanwhile fill 7/8 of its table of instances for one
- * leader, or 7/16 of its memory for commands. */
+ * leader, or 7/16 of its memory for commands.
+ *
+ * A row ends `row_size` instances after its last snapshot. The no-ops of restarts can reach that end while execution
+ * waits for a recovery, which in turn waits for those no-ops. Nothing is executed then, so only `lacks_room` leads to
+ * the snapshot that ends this wait. */
 void epaxos_maybe_snapshot(struct epaxos *e, struct effects *fx) {
     uint64_t since = e->applied - e->snapshot_index;
     if (e->c.snapshot_entries == 0 || e->snapshot_pending || e->installing || e->receiving || since == 0) return;
     bool serves = e->now < e->serving_until_ns;
     bool enough = since >= e->c.snapshot_entries || snapshot_bytes_due(e->executed_bytes);
-    bool due = e->snapshot_wanted || (enough && !serves) || is_crowded(e, serves ? 7 : 3);
+    bool due = e->snapshot_wanted || ((enough || e->lacks_room) && !serves) || is_crowded(e, serves ? 7 : 3);
     if (!due) return;
     e->snapshot_pending = true;
-    e->snapshot_wanted = false;
+    e->snapshot_wanted = e->lacks_room = false;
     e->executed_bytes = 0;
     uint64_t keep_from = first_kept(e);
     for (uint8_t r = 0; r < e->c.nodes; r++) e->pending_frontier[r] = e->rows[r].frontier;

@@ -134,6 +134,7 @@ struct epaxos {
     uint64_t snapshot_index;
     uint32_t snapshot_frontier[NODES_MAX]; /* of the newest durable snapshot */
     bool snapshot_pending, snapshot_wanted;
+    bool lacks_room; /* an instance did not fit into its row, but will after the next snapshot */
     uint32_t pending_frontier[NODES_MAX];
 
     uint32_t peer_frontier[NODES_MAX][NODES_MAX]; /* the executed frontier that each peer reported */

@@ -94,7 +94,10 @@ struct instance *epaxos_open(struct epaxos *e, struct epaxos_id id) {
     struct row *row = &e->rows[id.replica];
     if (id.number < row->base) return nullptr;
     while (id.number - row->base >= e->row_size) {
-        if (!may_drop(e, id.replica)) return nullptr;
+        if (!may_drop(e, id.replica)) {
+            e->lacks_room |= id.number <= row->frontier + (uint64_t)e->row_size;
+            return nullptr;
+        }
         drop_first(e, id.replica);
     }
     while (row->high < id.number) {

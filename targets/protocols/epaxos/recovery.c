@@ -318,7 +318,7 @@ void recovery_on_prepare(struct epaxos *e, uint8_t from, const struct epaxos_mes
     reply.at = i->at;
     reply.data = epaxos_command(e, i);
     if (m->ballot > i->promised) {
-        /* In earlier releases, a replica that cannot receive keeps raising its ballot. It must not block the others. */
+        /* A rival that keeps raising its ballot must not block the others. */
         bool postpones = i->p.phase != PHASE_IDLE || i->postponed < POSTPONED_MAX;
         if (i->postponed < POSTPONED_MAX) i->postponed++;
         i->promised = m->ballot;
