@@ -27,7 +27,7 @@ required_keys() { # a case
     case $1 in
     doctor) exempt='\[\]\.(program|fix)' ;;                          # these depend on what the machine has installed
     esac
-    local gone='\.(cause|anomaly|warnings?|zoo|availability_window_ms)$' # as CHANGELOG.md says
+    local gone='\.(cause|anomaly|warnings?|'"zoo"'|availability_window_ms)$' # as CHANGELOG.md says
     [[ $1 != show* ]] || gone+='|^[a-z]+ \.causes'
     sort -u released/*/"$1" | sed -E "/ $exempt/d; /$gone/d"
 }
