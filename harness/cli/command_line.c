@@ -203,8 +203,8 @@ static int refuse_option(const struct cli *c, const char *typed, struct error *e
     for (int i = 0; table[i].name; i++)
         if (accepts_option(c->command, i)) names[count++] = table[i].name;
     near = typed[1] == '-' ? nearest_name(typed + 2, names, count) : nullptr;
-    return error_set(e, "%s has no option %s%s%s%s; `harrow help %s` lists its options", c->command->name, typed,
-                     near ? ", did you mean --" : "", near ? near : "", near ? "?" : "", c->command->name);
+    return error_set(e, "%s has no option %s%s%s%s `harrow help %s` lists its options", c->command->name, typed,
+                     near ? "; did you mean --" : "", near ? near : "", near ? "?" : ";", c->command->name);
 }
 
 static int refuse_value(const struct cli *c, const struct option_row *row, const char *value, struct error *e) {

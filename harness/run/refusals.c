@@ -5,7 +5,7 @@
 #include "harness/run/result/services.h"
 
 /* An operation that the target lacks would always fail, and test nothing. Only a run shows those of a Lua generator. */
-static uint64_t needed_operations(const struct generator *g) {
+static capability_mask needed_operations(const struct generator *g) {
     return CAPABILITY_OPERATIONS(g && g->ops->functions ? g->ops->functions(g) & ((1u << OP_CUSTOM) - 1) : 0);
 }
 

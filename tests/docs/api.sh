@@ -37,7 +37,7 @@ check_planted() {
     expect_found "finds a function without a description" 'partition.ring has no description' "$findings"
     expect_found "finds a description without a function" 'partition.circle does not exist' "$findings"
     expect_found "finds an option without a description" '^available: within has no description' "$findings"
-    expect_found "finds a row without a description" 'target_file.c: digest has no description' "$findings"
+    expect_found "finds a row without a description" 'target_fields.def: digest has no description' "$findings"
     expect_found "finds an unknown type" 'no type hours' "$(api_after "$edit" validate)"
     expect_found "finds a stale list" 'faults.md is stale' "$(api_after "$edit" pages docs/reference/faults.md)"
 }

@@ -26,9 +26,10 @@ misjudged=(internalAstError uninitvar legacyUninitvar ctuuninitvar autoVariables
 export NODE_PATH=/usr/share/nodejs # lets Debian's eslint run on a Node.js from elsewhere
 
 # Each takes files and prints a line for each finding.
-run_cppcheck() {
+run_cppcheck() { # version 2.10 does not know these two words of C23
     cppcheck -q -j "${HARROW_JOBS:-1}" --std=c11 --inline-suppr --enable=warning,performance,portability \
-        --template='{file}:{line}: {message} [{id}]' "${misjudged[@]/#/--suppress=}" -I . -D_GNU_SOURCE "$@"
+        --template='{file}:{line}: {message} [{id}]' "${misjudged[@]/#/--suppress=}" -I . -D_GNU_SOURCE \
+        '-D_BitInt(bits)=long long' -Dconstexpr=const "$@"
 }
 run_shellcheck() { shellcheck --format=gcc "$@"; }
 run_luacheck() { luacheck --no-cache --codes --formatter=plain "$@"; }

@@ -19,7 +19,7 @@ naps?                                   short_sleep
 go_on                                   resume, continue
 taped|retold|retell|teller              a word for what the code does
 '
-# Names that belong to others: SQLite, shellcheck, ZooKeeper, and a key in the output of `harrow mutants`.
+# Names that belong to others: SQLite, shellcheck, ZooKeeper, and a key that 0.7.0 printed.
 others_names="foreign_keys|external-sources|zoo[.]cfg|[\"\`]zoo[\"\`]"
 # Elle calls a read external if it does not follow an access to the same key in its own transaction.
 # Compose has the keys `external` and `external_links`.

@@ -547,12 +547,12 @@ static void make_pair(struct pair *p) {
                                            .measured = &p->measured[i]};
     }
     p->targets[0] =
-        (struct compared_target){.name = "raft", .world = WORLD_SIM, .runs = p->runs, .runs_count = 2, .valid = 2};
+        (struct compared_target){.name = "raft", .world = "sim", .runs = p->runs, .runs_count = 2, .valid = 2};
     p->targets[1] =
-        (struct compared_target){.name = HOSTILE, .world = WORLD_SIM, .runs = p->runs + 2, .runs_count = 2, .valid = 2};
+        (struct compared_target){.name = HOSTILE, .world = "sim", .runs = p->runs + 2, .runs_count = 2, .valid = 2};
     p->c = (struct comparison){.scenario = "x.lua",
                                .doc = "",
-                               .world = WORLD_SIM,
+                               .world = "sim",
                                .command = "harrow compare",
                                .targets = p->targets,
                                .targets_count = 2};

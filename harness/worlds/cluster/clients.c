@@ -299,6 +299,10 @@ static void end_operation(struct cluster_client *c, enum op_status status, struc
 static void set_reason(struct cluster_client *c, const char *reason, enum error_kind kind) {
     c->reason = reason && *reason ? history_intern(c->cluster->world.caller.history, reason) : NO_STRING;
     c->reason_kind = kind;
+    if (kind == ERROR_OTHER && operation_compares(c->op.f) && reason && strstr(reason, "mismatch"))
+        world_note_printf(&c->cluster->world, NOTE_TARGET_FILE,
+                          "a reason that only contains the word \"mismatch\" counts as a refusal; if a comparison did "
+                          "not match, return exactly fail(\"mismatch\")");
 }
 
 static void set_timer(struct cluster_client *c, uint64_t due_ns) {

@@ -243,7 +243,7 @@ void *join_variables(const struct schema_reader *r, const struct third_party_tex
     for (size_t i = 0; i < count; i++, lua_settop(r->L, top)) {
         const char *name = variables[i].name;
         if (!*name || strchr(name, '='))
-            schema_fail(r, "env", "env: the name of a variable cannot be empty or contain '='");
+            r->report(r, "env", "env: the name of a variable cannot be empty or contain '='", true);
         const char *text = lua_pushfstring(r->L, "%s=%s", name, (const char *)variables[i].text.data);
         env[i] = arena_copy(r->memory, text, strlen(text) + 1);
     }

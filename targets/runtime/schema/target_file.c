@@ -4,6 +4,7 @@
 #include <libgen.h>
 #include <stdlib.h>
 
+#include "base/causes.h"
 #include "base/extensions.h"
 #include "base/file.h"
 #include "base/lua/bundle.h"
@@ -45,6 +46,12 @@ static void check_known_causes(const struct schema_reader *r, const struct known
         if (!k->text[strspn(k->text, " :")])
             schema_fail(r, "known", "known: '%s' would match any failure; give a part of the cause that a hunt prints",
                         k->name);
+
+        struct cause_text id = cause_of_wording(k->text);
+        if (!strstr(k->text, ": ") || strcmp(id.text, k->text) == 0 || !cause_title(id.text)) continue;
+        const char *text =
+            lua_pushfstring(r->L, "known: '%s' has no id, so it matches nothing; write \"%s\"", k->name, id.text);
+        r->report(r, "known", text, false);
     }
 }
 

@@ -104,10 +104,11 @@ end
 -- One description must have all rows of each schema, and of each table of methods.
 local function check_rows(api)
   local described = list.map(api, function(entry) return keys_of(api, entry) end)
-  for path in program.shell("find targets/runtime harness/script -name '*.c'"):gmatch("%S+") do
+  for path in program.shell("find targets/runtime harness/script -name '*.c' -o -name '*.def'"):gmatch("%S+") do
     local source = program.read(path)
     local tables = list.flat { matches(source, "struct schema_field [%w_]+%[%] = (%b{})"),
-      matches(source, "luaL_Reg methods%[%] = (%b{})") }
+      matches(source, "luaL_Reg methods%[%] = (%b{})"),
+      path:find("target_fields%.def$") and { (source:gsub("\nTARGET_FIELD%([%u_]+, ", "{")) } or {} }
     for _, rows in ipairs(tables) do
       local real = matches(rows, '{"(%l[%w_]*)",')
       local nearest = list.sorted(described, function(keys) return #list.without(real, keys) end)[1]

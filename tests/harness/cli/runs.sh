@@ -110,6 +110,7 @@ expect_refused "a span after the end" 'lasted 14' report last --span 90..100
 echo 'return { nodes = 3, time = 8, workload = register { rate = 200, clients = 30 },
   nemesis = function(cluster) sleep(4) cluster:during(process.kill("follower"), 1) end }' >follower.lua
 run run follower.lua --seed 1 --set try_timeout=0.2 --no-report
+run report --latency last --verbose
 expect_says "a latency report names the settings" "$out" 'seed 1, with --set try_timeout=0.2: valid$'
 expect_says "and each fault" "$out" '^4.0 s  n[1-3] killed( +[0-9.]+){3}$'
 expect_none "a fault that moved nothing has no failover" "$(grep -i failover out.txt || true)"

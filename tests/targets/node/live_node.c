@@ -18,6 +18,7 @@
 
 #include "base/clock.h"
 #include "targets/node/catalogue.h"
+#include "targets/node/identity.h"
 
 enum { PATIENCE_S = 60, LEAKS = 77 };
 
@@ -222,6 +223,13 @@ int live_reach(const struct sockaddr_in *to) {
     if (fd >= 0 && connect(fd, (const struct sockaddr *)to, sizeof *to) == 0) return fd;
     if (fd >= 0) close(fd);
     return -1;
+}
+
+/* It names no directory, so the node need not have met this peer. */
+void live_append_identity(struct buffer *out, uint8_t place) {
+    struct identity id = {.cluster = node_cluster_id("abuse"), .protocol = "raft", .place = place};
+    uint8_t payload[IDENTITY_BYTES_MAX];
+    wire_append(out, WIRE_IDENTITY, &(struct bytes){payload, identity_encode(&id, payload)}, 1);
 }
 
 void live_append_hello(struct buffer *out, uint64_t cluster, uint8_t from, uint8_t to, const char *protocol) {

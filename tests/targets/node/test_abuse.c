@@ -340,6 +340,7 @@ static void a_crowd_of_silent_callers_does_not_keep_a_peer_out(void **state) {
         struct buffer out = {};
         peer = live_reach(&l.o.peers[0]);
         assert_true(peer >= 0);
+        live_append_identity(&out, 1);
         live_append_hello(&out, node_cluster_id("abuse"), 1, 0, "raft");
         assert_int_equal(send(peer, out.data, out.size, MSG_NOSIGNAL), (ssize_t)out.size);
         buffer_free(&out);

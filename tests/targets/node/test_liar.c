@@ -3,7 +3,6 @@
  * FUZZ_SECONDS=600 makes it long, the name of a test runs that one alone. */
 /* Tier: ci real-time no-valgrind */
 #include "base/clock.h"
-#include "targets/node/identity.h"
 #include "targets/protocols/raft/raft.h"
 #include "tests/support.h"
 #include "tests/targets/node/live_node.h"
@@ -80,13 +79,6 @@ static void transmit(struct liars *x, int i, struct bytes b) {
     }
 }
 
-/* It names no directory, so the node need not have met this peer. */
-static void append_identity(struct buffer *out, uint8_t place) {
-    struct identity id = {.cluster = node_cluster_id("abuse"), .protocol = "raft", .place = place};
-    uint8_t payload[IDENTITY_BYTES_MAX];
-    wire_append(out, WIRE_IDENTITY, &(struct bytes){payload, identity_encode(&id, payload)}, 1);
-}
-
 static void say(struct liars *x, int i, const struct raft_message *m) {
     static uint8_t bytes[WIRE_PAYLOAD_MAX];
     struct buffer out = {};
@@ -94,7 +86,7 @@ static void say(struct liars *x, int i, const struct raft_message *m) {
         x->fds[i] = live_reach(&x->node.o.peers[0]);
         x->lies[i] = 0;
         x->connections++;
-        append_identity(&out, (uint8_t)(i + 1));
+        live_append_identity(&out, (uint8_t)(i + 1));
         live_append_hello(&out, node_cluster_id("abuse"), (uint8_t)(i + 1), 0, "raft");
     }
     if (x->fds[i] < 0) return;

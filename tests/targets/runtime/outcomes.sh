@@ -49,6 +49,7 @@ toy_operations 'read = function() return ok(nil) end, write = function() return 
   cas = function() return fail("value mismatch") end'
 judge ./toy.lua
 expect_check "nor is a longer reason with that word" success invalid
+expect_says "and the result says what to return" "$out$err" 'exactly fail\("mismatch"\)'
 toy_operations 'read = function() return ok(nil) end, write = function() return ok() end,
   cas = function() return fail("mismatch") end'
 judge ./toy.lua

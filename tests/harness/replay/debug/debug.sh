@@ -64,7 +64,7 @@ check_bundled_protocol() {
     ask_gdb 'log:is leader of term' auto "${look[@]}" 'set $r = (struct raft *)state' finish 'print $r->role'
     gdb_could_attach || return 0
     expect_says "gdb stops before the step that makes a leader, and can take it" "${out//$'\n'/ }" \
-        '#0 +step .*= EVENT_.*= 1 .*= 2 '
+        '#0 +step .*= EVENT_.*= ROLE_CANDIDATE .*= ROLE_LEADER '
     run replay last --until 0.2 --debug n1 --debugger 'ls -d /proc/$HARROW_PROCESS'
     expect_status "another debugger gets the id of a process" 0
     expect "that process ends with the debugger" [ ! -e "${out##*$'\n'}" ]

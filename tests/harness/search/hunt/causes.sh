@@ -61,6 +61,7 @@ known "kind = 'logs/logged-failure', check = 'exits', wording = 'exits: a node c
     line = 'store.go:52', message = 'store.go:52 in main.answer: panic no leader'"
 expect_json "but not by another kind, its check, its old wording, another line or another message" 1 \
     '.seeds_failed == 1 and [.known[].count] == [0, 0, 0, 0, 0]'
+expect_json "a note has the id for the wording" 1 "any(.notes[].text; contains(\"$id\"))"
 
 # Seed 1 has one node, and breaks one rule. Seed 2 breaks the same rule first, and is stored for the second one.
 both=./store.lua:commit=0.5:term=1

@@ -81,7 +81,7 @@ expect_json "a hunt in which an operation never succeeded is unknown, and names 
 echo 'return { nodes = 3, time = 1, workload = register {}, nemesis = function(c) c:kill("all") end,
   client = { timeout = 0.1 }, settle = 0.1, cluster = { election_timeout = 100 } }' >dead.lua
 run hunt dead.lua --seeds 1..2 --no-report --json
-expect_json "if no operation succeeded, none of them is blamed" 2 '.untested == []'
+expect_json "if no operation succeeded, none of them is blamed" 2 '[.untested[] | split(":")[0]] == ["everything"]'
 expect_says "but the nodes are" "$err" 'never served an operation'
 
 traced 'every { after = 2, before = 3, min = 0.5, max = 0.5, duration = 1,
