@@ -8,7 +8,7 @@ descriptions.TOPICS = { "scenarios", "workloads", "generators", "faults", "check
   "applications", "kubernetes", "targets", "commands", "json" }
 descriptions.UNITS = { "seconds", "milliseconds", "bytes", "probability", "fraction", "percent", "ppm", "per_second" }
 
-local function one_line(text) return (text:gsub("%s+", " "):match("^ ?(.-) ?$")) end
+local function one_line(text) return text:gsub("\n", " "):gsub("  +", " "):match("^ ?(.*[^ ])") or "" end
 
 -- Returns the text before and after the separator, or only the whole text.
 local function split(text, separator)
@@ -64,16 +64,17 @@ end
 
 -- Joins each line that starts with @ and the lines that continue it.
 local function blocks_of(source)
-  local blocks = {}
-  for file, line, text in source:gmatch("([^:\n]+):(%d*):(.-)\n") do
-    local tag, rest = text:match("^@(%a+)(.*)")
-    local last = blocks[#blocks]
-    if tag or not last or last.file ~= file then
-      blocks[#blocks + 1] = { tag = tag or "", text = rest or text, file = file, place = file .. ":" .. line }
+  local blocks, last = {}, {}
+  for file, line, tag, text in source:gmatch("([^:]+):(%d*):(@?)([^\n]*)\n") do
+    if tag == "@" and text:find("^%a") or last.file ~= file then
+      local name, rest = (tag .. text):match("^@(%a+)(.*)")
+      last = { tag = name or "", file = file, place = file .. ":" .. line, rest or tag .. text }
+      blocks[#blocks + 1] = last
     else
-      last.text = last.text .. "\n" .. text
+      last[#last + 1] = tag .. text
     end
   end
+  for _, block in ipairs(blocks) do block.text = table.concat(block, "\n") end
   return blocks
 end
 
@@ -94,6 +95,16 @@ local function read_paragraphs(body)
   return paragraphs
 end
 
+-- Most commands show only a few entries, and reading all their bodies would take half of the time.
+local lazy_body = {}
+function lazy_body.__index(entry, key)
+  if key ~= "paragraphs" and key ~= "text" then return nil end
+  setmetatable(entry, nil)
+  entry.paragraphs = read_paragraphs(entry.body or "")
+  entry.text = entry.paragraphs[1]
+  return entry[key]
+end
+
 local function read_entry(block, previous)
   local entry = { kind = block.tag, file = block.file, place = block.place, parameters = {},
     arguments = {}, options = {}, shared = {}, aliases = {}, examples = {} }
@@ -105,9 +116,8 @@ local function read_entry(block, previous)
   heads[entry.kind](entry, one_line(head or line))
 
   if entry.kind ~= "term" then entry.owner, entry.key = entry.name:match("^(.*)[.:](.*)") end
-  entry.paragraphs = read_paragraphs(body or "")
-  entry.text = entry.paragraphs[1]
-  return entry
+  entry.body, entry.text = body, nil
+  return setmetatable(entry, lazy_body)
 end
 
 -- Returns the list of entries, which also has the `types` by name and the `errors` in the source.
