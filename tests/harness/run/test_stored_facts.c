@@ -388,6 +388,7 @@ static void assert_complete(const char *name, const struct field *fields, size_t
     if (fields == check_result_fields) { /* the stored caveats and notes.json have the texts of the notes */
         memset(covered + offsetof(struct check_result, picture), 8, sizeof(uintptr_t));
         memset(covered + offsetof(struct check_result, notes), 8, sizeof(struct notes));
+        memset(covered + offsetof(struct check_result, place), 1, CAUSE_BYTES); /* only built-in checks have one */
     }
     if (strcmp(name, "checks") == 0 && size == sizeof(struct scenario_check)) /* stored facts must name no program */
         memset(covered + offsetof(struct scenario_check, program), 8, sizeof(struct check_program));

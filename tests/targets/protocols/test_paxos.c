@@ -221,10 +221,11 @@ static void to_accept_is_to_promise(void **state) {
 static void no_reply_is_sent_before_its_write_is_durable(void **state) {
     struct step_cluster *c = cluster(3, 6);
     c->node[1].stalled = true;
+    step_propose(c, 1, 1, "own");
     receive(c, 1, 2, &(struct paxos_message){.kind = PAXOS_PREPARE, .slot = 1, .ballot = ballot_of(2, 2)});
     receive_accept(c, 1, 2, ballot_of(2, 2), 1, "unsaid");
-    step_propose(c, 1, 1, "own");
-    assert_int_equal(last_message(c, 1, 2).kind, 0); /* not even a ballot of its own */
+    assert_int_equal(c->sent[PAXOS_PROMISE] + c->sent[PAXOS_ACCEPTED], 0);
+    assert_int_equal(c->sent[PAXOS_PREPARE], 0); /* not even a ballot of its own */
     step_release_disk(c, 1);
     receive_accept(c, 1, 2, ballot_of(2, 2), 1, "unsaid");
     assert_int_equal(last_message(c, 1, 2).kind, PAXOS_ACCEPTED);

@@ -53,11 +53,12 @@ expect_refused "a target file lists what may be drawn" 'offers \[other=b small=1
 expect_refused "without what the command line fixes" 'offers \[other=b\]' run s.lua --target ./store.lua:small=0
 sed 's/vary = { "b" }/vary = { "c" }/' store.lua >wrong.lua
 expect_refused "vary lists only possible values" "wrong.lua:5: .*'other' cannot be \"c\"" run calm --target ./wrong.lua
-sed 's/plain = 1/on = { true, vary = { false } }, off = false, typo = { 1, vari = { 2 } }/
+sed 's/plain = 1/on = { true, vary = { false } }, off = false/
      s/^  open = .*/  open = function(c) print(c.settings.on == false, c.settings.off == false) return c end,/' \
     store.lua >switches.lua
 expect_refused "vary takes booleans" 'offers \[on=false other=b ' run s.lua --target ./switches.lua
-expect_says "a misspelt field gets a warning" "$err" "switches.lua:5: warning: .*'vari'; did you mean 'vary'"
+sed 's/vary = { false }/vari = { false }/' switches.lua >typo.lua
+expect_refused "a misspelt field is an error" "typo.lua:5: .*'vari'.*'vary'" run s.lua --target ./typo.lua
 expect_refused "a boolean takes no other value" 'is one of false, true' run calm --target ./switches.lua:off=no
 run run calm --target ./switches.lua:on=false --time 0.1 --seed 1 --no-report
 expect_says "the file gets booleans" "$err" 'true.true'

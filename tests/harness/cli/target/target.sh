@@ -67,11 +67,8 @@ expect "the folder of the logs is named" [ -f "$(sed -n 's/^The logs are in //p'
 planted starts 'status 3' 't.open, t.operations = nil, nil
 t.client = function() return { argv = { "sh", "-c", "exit 3" } } end'
 expect_says "a client program gets its own advice" "$out" 'standard error is in .*client1.log'
-planted write 'linearizable' 't.operations.write = function() return ok() end
-t.install = { pakage = "x" }
-t.node = function() return { argv = { "sleep", "1000" }, file = {} } end'
-expect_says "a misspelt field of install is named" "$(cat err.txt)" "planted.lua:14: warning: install: .*'pakage'"
-expect "and one of a node, once" [ "$(grep -c "planted.lua:15: warning: node: .*'file'" err.txt)" = 1 ]
+planted loads "planted.lua:13: install: .*'pakage'" 't.install = { pakage = "x" }'
+planted write 'linearizable' 't.operations.write = function() return ok() end'
 read -ra replay <<<"$(sed -n 's/^replay  *harrow //p' out.txt)"
 run "${replay[@]}"
 expect_run "the replay command repeats the step" 1 'why +linearizable'
