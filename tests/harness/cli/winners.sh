@@ -80,7 +80,7 @@ else
 fi
 
 compare overload
-expect_row "overload has a winner, for its clients" surge 'goodput, ops/s' '^[0-9.]+ [0-9]+ < .* clients \(1000\)'
+expect_row "overload has a winner, for its clients" surge 'goodput, ops/s' '^[0-9.]+ [0-9.]+ < .* clients \(1000\)'
 [ "${1:-}" = all ] || finish
 
 compare overload --set clients=50
