@@ -3,7 +3,7 @@
 # harrow accepts each command that it prints.
 #
 #     layouts.sh [FIRST LAST]    the seeds
-# Tier: check
+# Tier: ci
 # Tier: ci regression 114710751 114710751
 # Tier: ci regression 341506821 341506821
 # Tier: ci regression 818155107 818155107

@@ -2,7 +2,7 @@
 # The scenarios of Maelstrom's workloads accept the correct node.py, and each of their checks rejects a planted bug.
 #     node_workloads.sh [check-all]    check-all adds faults for the correct node, and hunts that find and shrink bugs
 #     node_workloads.sh fresh          only hunts the correct node, with the runner's seeds
-# Tier: check
+# Tier: ci
 # Tier: nightly fresh
 # Tier: weekly check-all
 # shellcheck source=tests/program.bash

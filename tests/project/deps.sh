@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The set-up is polite, and a warning stops only CI's build. Stand-ins for apt, dpkg and sudo record what .ci/deps asks
 # of them; `make check-systems` tries the real ones.
-# Tier: check
+# Tier: ci
 # shellcheck disable=SC2016
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 

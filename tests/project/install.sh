@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # An installed harrow works from anywhere, others can build against its library, and uninstalling leaves nothing.
-# Tier: check no-coverage
+# Tier: ci no-coverage
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 read -ra make <<<"${HARROW_MAKE:-make}"

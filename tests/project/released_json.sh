@@ -5,7 +5,7 @@
 #     HARROW=$(packaging/build-release.sh COMMIT) tests/project/released_json.sh record COMMIT
 #
 # The lists belong to these exact commands, so add a case instead of changing one.
-# Tier: check
+# Tier: ci
 # Tier: nightly slow
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"

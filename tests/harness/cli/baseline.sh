@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A wrong or empty baseline never passes. suite.sh tests what counts as a regression, and old_baselines.sh tests the
 # baselines of earlier releases.
-# Tier: check
+# Tier: ci
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

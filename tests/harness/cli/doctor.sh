@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # What harrow says about itself and the machine: the list of commands, and where it looks for programs.
-# Tier: check real-time
+# Tier: ci real-time
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

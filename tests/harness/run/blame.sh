@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # What a run blames on the system: exits of nodes, results that a target does not promise, and delays that come from too
 # few clients or processors. Also that values and corrupted data pass whole to and from a third-party system.
-# Tier: check real-time
+# Tier: ci real-time
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

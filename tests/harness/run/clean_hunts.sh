@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A short run gets the evidence that it lacks after the faults, and a run that is cut names the node that is to blame.
 #
-# Tier: check
+# Tier: ci
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 can "a target file in simulated time" programs || finish

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Each node has a /run of its own, and process.run can run a command on a node.
-# Tier: check
+# Tier: ci
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 can "commands on nodes" 'local|programs' || finish

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The target files of 0.7.0 (tests/samples/targets-d9414cfa.tar.gz) still run. It loads all of them, and runs Redis.
 # With the argument check-all, it runs more of them.
-# Tier: check
+# Tier: ci
 # Tier: weekly real-time includes-lower check-all
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"

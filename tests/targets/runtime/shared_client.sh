@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A shared client program, the calls of harrow that a client program answers, and its crashes and hangs in both forms.
-# Tier: check
+# Tier: ci
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The arguments and results of `upkeep` tasks: in a nemesis, in the history, in a shrunk scenario, and their limits.
-# Tier: check
+# Tier: ci
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

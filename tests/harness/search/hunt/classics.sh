@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A hunt makes the classic experiments early, gives a target only those that it promises to survive, and judges them.
 #
-# Tier: check draws
+# Tier: ci draws
 # Tier: nightly finds
 # Tier: nightly correct
 # shellcheck source=tests/program.bash

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A scenario records the nodes' Prometheus series. What cannot be recorded gives a note, and never fails the run.
-# Tier: check
+# Tier: ci
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # shellcheck source=tests/program.bash
 . "$here/../../../program.bash"

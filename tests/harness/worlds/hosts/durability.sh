@@ -2,7 +2,7 @@
 # Durability as Linux promises it, and no better, in simulated and in real time (docs/reference/faults.md).
 # durability/store.py syncs in every way. With the argument check-all, each way also has to serve clients through power
 # losses.
-# Tier: check real-time
+# Tier: ci real-time
 # Tier: nightly real-time includes-lower check-all
 store=$(realpath "$(dirname "${BASH_SOURCE[0]}")/durability/store.lua")
 # shellcheck source=tests/program.bash
