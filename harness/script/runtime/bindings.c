@@ -348,7 +348,7 @@ static struct awaited_moment moment_of_caller(const struct script *s) {
     return s->nemeses.running ? s->nemeses.running->moment : (struct awaited_moment){};
 }
 
-/* Adds a note, once for each place in the scenario. It is for mistakes that released versions accepted. `hint` follows
+/* Adds a note, once for each place in the scenario. It is for mistakes that the run survives. `hint` follows
  * only the first message that has it. */
 static void warn(lua_State *L, enum note_kind kind, const char *message, const char *hint) {
     struct notes *all = &script_of(L)->nemeses.notes;

@@ -98,7 +98,7 @@ cp node.sh usual.sh
 echo 'echo "the disk is broken"; exit 1' >node.sh
 target '' '' 'started = function() os.sleep(1) end,'
 hunt_toy -k --no-report
-expect_json "a crash at the start has its own cause" 1 '(.causes | keys) == ["start/crash: the disk is broken"]'
+expect_json "a crash at the start has its own cause" 254 '(.causes | keys) == ["start/crash: the disk is broken"]'
 target 'one = "disk is broken"' '' 'started = function() os.sleep(1) end,'
 hunt_toy --no-report
 expect_json "if it is known, the seeds are unknown" 2 "$counts"' == ["unknown", 0, 0, 6, {one: 6}]'
