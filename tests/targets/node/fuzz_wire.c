@@ -110,7 +110,7 @@ static void records(struct bytes input, bool framed) {
         if (found == 1) within(r.bytes, bytes_of(file.data, file.size));
     }
     struct replay_report report;
-    recording_replay(bytes_of(file.data, file.size), nullptr, nullptr, &report, &e);
+    (void)recording_replay(bytes_of(file.data, file.size), nullptr, nullptr, &report, &e);
     buffer_free(&file);
 }
 
