@@ -136,8 +136,9 @@ static void convert_wordings(struct facts *f) {
     const struct known_causes *known = &f->setup.target.known;
     for (size_t i = 0; i < known->count; i++) {
         const char **text = &known->items[i].text;
-        if (!*text || !strstr(*text, ": ")) continue; /* a single word would become the name of a check */
+        if (!*text) continue;
         struct cause_text id = cause_of_wording(*text);
+        if (cause_title(id.text) == cause_rows[CAUSE_FAILED].title) continue; /* any detail could name such a check */
         *text = arena_copy(&f->arena, id.text, strlen(id.text) + 1);
     }
 }

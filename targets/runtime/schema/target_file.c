@@ -48,7 +48,8 @@ static void check_known_causes(const struct schema_reader *r, const struct known
                         k->name);
 
         struct cause_text id = cause_of_wording(k->text);
-        if (!strstr(k->text, ": ") || strcmp(id.text, k->text) == 0 || !cause_title(id.text)) continue;
+        if (cause_title(id.text) == cause_rows[CAUSE_FAILED].title) continue; /* any detail could name such a check */
+        if (strcmp(id.text, k->text) == 0 || !cause_title(id.text)) continue;
         const char *text =
             lua_pushfstring(r->L, "known: '%s' has no id, so it matches nothing; write \"%s\"", k->name, id.text);
         r->report(r, "known", text, false);

@@ -55,6 +55,8 @@ known() { # entries
 known "id = '$id', detail = '${id#*: }', moved = 'store.go:52 in main.answer: panic no quorum'"
 expect_json "a crash is known by its id, its detail, or its message with another line" 0 \
     '.seeds_failed == 0 and (.known | map_values(.causes | length)) == {id: 1, detail: 1, moved: 1}'
+known "part = 'in main.answer: panic no quorum'"
+expect_json "or by a part that looks like a location" 0 '.seeds_failed == 0 and all(.notes[]; .id != "target/file")'
 known "line = 'store.go:53'"
 expect_json "or by its line" 0 '.seeds_failed == 0 and (.known.line.causes | length) == 1'
 known "kind = 'logs/logged-failure', check = 'exits', wording = 'exits: a node crashed: ${id#*: }',
