@@ -13,14 +13,21 @@ local on_nodes = lib.on_nodes
 --|
 --| The disk of a real process follows these rules:
 --|
---| - If a write to a sector survives, so do the earlier writes to that sector. An earlier write therefore survives more
---|   often than the option `keep` says.
---| - An unsynced change of a file's length survives if a later change of the length survives. It also survives if a
---|   later write survives in the part of the file that the change added or cut off.
+--| - If a write survives, so do the earlier writes to its pages. If an append survives, so do the earlier appends to that
+--|   file, and all earlier changes of names and lengths. So an earlier write survives more often than `keep` says.
+--| - An append that lies within one page cannot tear. On ext4, it can leave zeros instead.
+--| - Unsynced changes of names survive in order. Apart from the first rule, the oldest survives with the probability
+--|   `keep`, and the newest at least with its square.
+--| - One time in three, all writes to the disk share one fate. The same holds for the writes to each file.
 --| - Punching a hole or zeroing a range counts as one write for each contiguous piece of data in that range.
 --|
 --| The output of a run names up to five files that lost unsynced changes. `harrow show` lists all of them. So does
---| `--json`, under `lost_files`, with the keys `time`, `node`, `file`, `what`, `writes_lost` and `writes_torn`.
+--| `--json`, under `lost_files`, with the keys `time`, `node`, `file`, `what`, `writes_lost`, `writes_torn` and:
+--|
+--| - `filesystem`: `ext4`, `xfs`, `btrfs` or `folder_sync`
+--| - `change`: the file lost a change of its `name`, or only of its `data`; it followed its `directory`; or a fault did
+--|   `damage` to it
+--| - `was_synced`: the file is gone, although it was synced, or a file in it was
 --| @arg who Who = "random" -- the nodes that lose power, all at the same instant
 --| @option keep Range<probability> = 0.3 -- the probability that an unsynced write survives completely
 --| @option tear Range<probability> = 0.2 -- the probability that only a part of it survives

@@ -34,6 +34,7 @@ struct report_input {
 /* Describes when and how a run went wrong. If the run's folder has this file, the report shows it. */
 #define EXPLANATION_FILE "explanation.json"
 void report_explanation_text(const json_t *explanation, bool whole, struct buffer *out); /* for a terminal */
+void report_filesystems_text(const json_t *result, struct buffer *out); /* one line on its key "filesystems" */
 void report_contrast_findings(json_t *explanation); /* sums up its key "contrast" under "findings" */
 
 struct outage {       /* the wait of a failed liveness check */

@@ -16,8 +16,7 @@ static bool sets_value(const struct call *c, uint32_t value) {
     return c->effect == EFFECT_SET && c->value == value;
 }
 
-/* Did everything that could have set the value end before the position? (What began after `seen` does not count.) */
-static bool set_only_before(const struct partition *p, uint32_t value, uint32_t position, uint32_t seen) {
+bool set_only_before(const struct partition *p, uint32_t value, uint32_t position, uint32_t seen) {
     for (uint32_t i = 0; i < p->count && p->calls[i].invoked < seen; i++)
         if (sets_value(&p->calls[i], value) && p->calls[i].returned > position) return false;
     return true;
@@ -81,9 +80,10 @@ static uint32_t value_after(const struct call *c) {
 
 #define LOOKS_MAX 64u /* each takes linear time */
 
-/* A value that had certainly been replaced: by an acknowledged set, or by one whose value had been read. */
-static bool explain_stale(const struct partition *whole, const struct partition *least, const struct call *last,
-                          struct buffer *out) {
+/* A value that had certainly been replaced: by an acknowledged set, or by one whose value had been read. Like the
+ * next one, this function returns the call that shows the newer value, or NULL if it has no explanation. */
+static const struct call *explain_stale(const struct partition *whole, const struct partition *least,
+                                        const struct call *last, struct buffer *out) {
     const struct history *h = whole->h;
     const struct call *newest = nullptr;
     uint32_t from = least->returns_count > LOOKS_MAX ? least->returns_count - LOOKS_MAX : 0;
@@ -95,14 +95,14 @@ static bool explain_stale(const struct partition *whole, const struct partition 
         if (value == GUARD_ANY || value == last->guard || value == whole->initial || since == NONE) continue;
         if (set_only_before(whole, last->guard, since, last->returned)) newest = c;
     }
-    if (!newest) return false;
+    if (!newest) return nullptr;
     bool set = newest->effect == EFFECT_SET;
     buffer_printf(out, "%s, but %s%s by client %s %s%s before the %s began", show_observation(h, last->op).text,
                   show_value_id(whole->values, h, value_after(newest)).text,
                   set ? " had been written" : ", which is newer, had been read", client_of_op(h, newest->op).text,
                   set ? "and acknowledged " : "", show_gap(h, newest->op, last->op).text,
                   history_function_name(h, h->f[last->op]));
-    return true;
+    return newest;
 }
 
 /* The call that returned first, or was invoked last, among those that saw or set the value. */
@@ -117,14 +117,14 @@ static const struct call *call_on(const struct partition *p, uint32_t value, boo
 }
 
 /* A value that was there before another one and, as the last call would have it, after it as well. */
-static bool explain_crossed(const struct partition *whole, const struct partition *least, const struct call *last,
-                            struct buffer *out) {
+static const struct call *explain_crossed(const struct partition *whole, const struct partition *least,
+                                          const struct call *last, struct buffer *out) {
     const struct history *h = whole->h;
     uint32_t sets = last->guard == whole->initial;
     for (uint32_t i = 0; i < whole->count; i++) sets += sets_value(&whole->calls[i], last->guard);
-    if (sets != 1 || least->count > LOOKS_MAX) return false;
+    if (sets != 1 || least->count > LOOKS_MAX) return nullptr;
     const struct call *before = call_on(least, last->guard, true);
-    if (!before) return false; /* a cas from a value that nothing left here shows */
+    if (!before) return nullptr; /* a cas from a value that nothing left here shows */
     for (uint32_t i = 0; i < least->count; i++) {
         uint32_t value = value_after(&least->calls[i]);
         if (value == GUARD_ANY || value == last->guard) continue;
@@ -136,9 +136,15 @@ static bool explain_crossed(const struct partition *whole, const struct partitio
                       show_op_of(nullptr, h, before->op).text, show_op_of(nullptr, h, between->op).text,
                       seen == between ? "that" : show_op_of(nullptr, h, seen->op).text,
                       show_gap(h, seen->op, last->op).text, history_function_name(h, h->f[last->op]));
-        return true;
+        return seen;
     }
-    return false;
+    return nullptr;
+}
+
+static const struct call *explain_replaced(const struct partition *whole, const struct partition *least,
+                                           const struct call *last, struct buffer *out) {
+    const struct call *missed = explain_stale(whole, least, last, out);
+    return missed ? missed : explain_crossed(whole, least, last, out);
 }
 
 static void print_could_be(const struct counterexample *ce, struct buffer *out) {
@@ -215,11 +221,14 @@ void counterexample_name(const struct counterexample *ce, const struct partition
     free(ops);
 }
 
-/* `stale` says that the last call saw a value that had been replaced. */
-static void name_cause(const struct partition *p, const struct call *last, bool stale, struct check_result *out) {
+/* If the last call saw a value that had been replaced, `missed` has the newer one. Otherwise it is NULL. */
+static void name_cause(const struct partition *p, const struct call *last, const struct call *missed,
+                       struct check_result *out) {
     const char *function = "";
-    enum cause_kind kind = stale ? CAUSE_STALE_READ : CAUSE_NONLINEARIZABLE_READ;
-    if (p->h->f[last->op] != OP_READ) {
+    enum cause_kind kind = missed ? CAUSE_STALE_READ : CAUSE_NONLINEARIZABLE_READ;
+    if (missed && write_is_lost(p, missed, last)) {
+        kind = CAUSE_LOST_WRITE;
+    } else if (p->h->f[last->op] != OP_READ) {
         kind = CAUSE_NONLINEARIZABLE_UPDATE;
         function = history_function_name(p->h, p->h->f[last->op]);
     } else if (p->sets_only && last->guard != GUARD_ANY && first_set(p, last->guard) > last->returned) {
@@ -238,13 +247,13 @@ void counterexample_explain(const struct counterexample *ce, const struct partit
     struct buffer line = {}, text = {};
     bool observes = p->sets_only && last->guard != GUARD_ANY;
     buffer_printf(&line, "%s: ", show_key(p->h, p->key).text);
-    bool for_all = observes && (explain_unwritten(p, last, &line) || explain_stale(p, least, last, &line) ||
-                                explain_crossed(p, least, last, &line));
-    bool named = for_all ||
-                 (observes && (explain_stale(least, least, last, &line) || explain_crossed(least, least, last, &line)));
-    if (!named) explain_otherwise(ce, last, &line);
+    bool is_unwritten = observes && explain_unwritten(p, last, &line);
+    const struct call *missed = observes && !is_unwritten ? explain_replaced(p, least, last, &line) : nullptr;
+    bool for_all = is_unwritten || missed;
+    if (observes && !for_all) missed = explain_replaced(least, least, last, &line);
+    if (!for_all && !missed) explain_otherwise(ce, last, &line);
     result_set(out, VERDICT_INVALID, "%s", buffer_text(&line));
-    name_cause(p, last, named, out);
+    name_cause(p, last, missed, out);
     print_evidence(ce, p, m, for_all, out, &text);
     result_explain(out, &text);
     buffer_free(&line);

@@ -83,6 +83,14 @@ static void print_stored_run(const struct cli *c, const struct shrunk *s, const 
     fputc('\n', out);
 }
 
+static void print_filesystems(const struct cli *c, const json_t *result) {
+    if (!json_is_array(json_object_get(result, "filesystems"))) return;
+    struct buffer text = {};
+    report_filesystems_text(result, &text);
+    print_fitted(cli_out(c), "disks    %s\n", buffer_text(&text));
+    buffer_free(&text);
+}
+
 /* Returns the command that runs the shrunk scenario. It omits options such as --set, which the file itself sets. */
 static char *replay_command_for(const char *path, const struct run_options *o, uint64_t seed) {
     return run_replay_command(&(struct run_options){.scenario_name = path,
@@ -180,6 +188,8 @@ int cli_shrink(const struct cli *c, const struct run_options *o, const char *fol
     failed = folder ? save_smallest(c, &s, folder, &smallest, &stored, e) : 0;
     print_stored_run(c, &s, &stored);
     *out = shrunk_json(&s, &stored, smallest);
+    json_object_set_new(*out, "filesystems", filesystems_try(&s.options, &stored, how.jobs, how.deadline_wall_ns));
+    print_filesystems(c, *out);
     if (save_result(c, &s, smallest, deadline_wall_ns, *out, failed ? nullptr : e)) failed = -1;
     run_result_free(&stored);
     free(smallest);

@@ -39,6 +39,9 @@ static json_t *hunt_mutant(const struct cli *c, const struct mutant *m, bool wit
     if (cli_source_load(&source, m->scenario, e)) return nullptr;
     struct run_options o = source_options(&source, &request);
     o.seed = 1;
+    assert(o.sets_count == 0); /* the command has no --set */
+    o.sets = &(const struct script_set){"folder_sync", "true"};
+    o.sets_count = m->needs_folder_sync;
     int failed = cli_find_failure(c, &o, cli_number(c, OPTION_FOR, HUNT_DEFAULT_NS), &f, e);
     scenario_source_free(&source);
     if (failed) return nullptr;

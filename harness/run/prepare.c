@@ -45,6 +45,11 @@ static int start_world(struct runner *r, enum goal goal, struct error *e) {
     c.target = r->backend == BACKEND_SIMULATOR ? r->target->variant : r->target->spec;
     c.mutant = o->mutant ? o->mutant : "";
     c.seed = o->world_seed ? o->world_seed : o->seed;
+    if (o->disks.is_set) {
+        c.filesystem = o->disks.type;
+        c.folder_sync = false;
+        c.disk_seed = o->disks.seed;
+    }
     c.invariants = o->invariants;
     c.early_faults &= goal != GOAL_START;
     c.halts_at_start_crash = goal != GOAL_START;

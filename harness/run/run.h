@@ -63,6 +63,12 @@ struct known_steps { /* takes the place of a trial; see step_trial.c */
 
 #define PRAGMA "-- harrow:" /* begins a scenario's line that sets command-line options */
 
+struct disk_choice { /* replaces the scenario's settings `filesystem` and `folder_sync` */
+    bool is_set;
+    enum filesystem_type type;
+    uint64_t seed; /* as world_config.disk_seed */
+};
+
 struct run_options {
     const char *scenario_name; /* names the scenario in messages and the run database */
     struct bytes scenario_text;
@@ -100,7 +106,8 @@ struct run_options {
     uint64_t branch_ns, branch_seed; /* if branch_seed is not 0, it replaces the seed at time branch_ns */
     bool branch_keeps_script;        /* but only for the world: the nemeses and the workload draw as before */
     uint64_t world_seed;             /* if not 0, the world has this seed from the start, and the script keeps `seed` */
-    struct fault_choice leave_out;   /* single faults that are skipped as well */
+    struct disk_choice disks;
+    struct fault_choice leave_out; /* single faults that are skipped as well */
     /* Called for an invalid run before its report is written into the folder; may be NULL. */
     void (*explain)(const struct run_options *o, const struct run_result *r, const struct history *h,
                     const char *folder);

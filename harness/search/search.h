@@ -108,6 +108,18 @@ const volatile sig_atomic_t *repetition_interrupts(const struct run_options *o);
 /* Returns the options for variations of a run. They get its slots and disks, and end where fail_fast has ended it. */
 struct run_options options_to_repeat(struct run_options o, const struct run_result *r);
 
+/*| @term filesystems-json [json/results]
+ *| An item of `filesystems` in the results of `harrow shrink` and `harrow explain`.
+ *|
+ *| If a power loss has changed files in the failing run, these commands repeat it on each other
+ *| [file system](faults.md#what-a-power-loss-keeps), until it fails for the same cause or eight runs have not. Otherwise
+ *| `filesystems` is null.
+ *| @option name string -- `ext4`, `xfs` or `btrfs`; or `folder_sync` if the failing run has that setting
+ *| @option fails boolean -- whether a run has failed there
+ *| @option runs integer -- the number of runs, up to the first that failed */
+json_t *filesystems_try(const struct run_options *o, const struct run_result *r, uint32_t jobs,
+                        uint64_t deadline_wall_ns);
+
 struct shrink_progress {
     uint64_t runs, faults, ops;
     uint64_t left_ns; /* estimates when the search reaches one of its limits; 0 before it can tell */

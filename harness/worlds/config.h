@@ -7,6 +7,7 @@
 #include "harness/worlds/test_events.h"
 #include "nemesis/capture.h"
 #include "nemesis/fault.h"
+#include "nemesis/filesystem/type.h"
 
 #define REGION_NAME_MAX 32
 #define SCENARIO_CLIENTS_MAX 4096u
@@ -148,7 +149,9 @@ struct world_config {
     uint64_t sync_min_ns, sync_max_ns; /* duration of a disk sync */
     bool network_given, sync_given;    /* the scenario sets these delays; otherwise real time adds none */
     uint64_t writeback_ns;             /* changes of files become durable by themselves at this age; 0: never */
-    bool folder_sync;                  /* a new name needs a sync of its folder */
+    enum filesystem_type filesystem;   /* what a power loss imitates */
+    bool folder_sync;                  /* in place of that, it keeps only what POSIX promises */
+    uint64_t disk_seed;                /* if not 0, the disks of real processes draw other fates for the same seed */
     uint64_t costs_ps[COSTS];          /* in picoseconds; if all are 0, a step takes no time */
     uint32_t processors;               /* how many a third-party node sees in simulated time */
 

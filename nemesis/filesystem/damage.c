@@ -69,7 +69,7 @@ int filesystem_damage(struct filesystem *f, struct disk_crash how, const char *p
     if (!error && !c.path) return 1;
 
     if (!error) {
-        struct file_loss loss = {.path = xstrdup(c.path)};
+        struct file_loss loss = {.path = xstrdup(c.path), .is_damage = true};
         char *path = xformat("%s/%s", f->backing, c.path);
         int fd = open(path, O_RDWR | O_CLOEXEC);
         error = fd < 0 ? errno : damage_file(fd, &c, how, &loss);

@@ -1,6 +1,6 @@
 /*
  * The undo log of one file's bytes. Each change records what it replaced, so that a power loss can roll back to the
- * durable state and then redo the changes that survive. A sector gets its writes in order (nemesis/disk.h).
+ * durable state and then redo the changes that survive (data_loss.c).
  *
  * A synced change is dropped from the log, unless an older change is unsynced or lost: to undo the older change, we
  * must first undo all newer ones. Modes, owners and times are not logged: they are durable at once.
@@ -17,9 +17,10 @@
 
 #include "nemesis/filesystem/internal.h"
 
-#define PIECE_BYTES 65536u /* the most that visit_data reads at once */
+#define PIECE_BYTES 65536u                /* the most that visit_data reads at once */
+constexpr uint64_t REWRITE_NS = NS_PER_S; /* see resize_locked */
 
-static int pread_all(int fd, void *data, size_t size, uint64_t offset, size_t *got) {
+int pread_all(int fd, void *data, size_t size, uint64_t offset, size_t *got) {
     for (*got = 0; *got < size;) {
         ssize_t n = pread(fd, (uint8_t *)data + *got, size - *got, (off_t)(offset + *got));
         if (n < 0 && errno == EINTR) continue;
@@ -40,15 +41,15 @@ int pwrite_all(int fd, const void *data, size_t size, uint64_t offset) {
     return 0;
 }
 
-static int resize_fd(int fd, uint64_t size) {
+int resize_fd(int fd, uint64_t size) {
     return ftruncate(fd, (off_t)size) ? errno : 0;
 }
 
-static int punch_fd(int fd, uint64_t size, uint64_t offset) {
+int punch_fd(int fd, uint64_t size, uint64_t offset) {
     return fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)offset, (off_t)size) ? errno : 0;
 }
 
-static int get_file_size(struct node *n, uint64_t *size) {
+int get_file_size(struct node *n, uint64_t *size) {
     struct stat st;
     int error = node_open_data(n);
     if (!error && fstat(n->data, &st)) error = errno;
@@ -97,7 +98,7 @@ static int save_old_bytes(struct node *n, struct change *c, uint64_t end) {
     return pread_all(n->data, e->data, e->size, e->offset, &e->size);
 }
 
-static int restore_old_bytes(struct node *n, const struct change *c) {
+int restore_old_bytes(struct node *n, const struct change *c) {
     int error = 0;
     for (const struct old_bytes *e = c->before; e && !error; e = e->next)
         error = pwrite_all(n->data, e->data, e->size, e->offset);
@@ -109,9 +110,12 @@ static void change_free(struct change *c) {
     free(c->after);
 }
 
-static void change_add(struct filesystem *f, struct node *n, struct change *c) {
+/* `is_written` says that it does not wait in the page cache. */
+static void change_add(struct filesystem *f, struct node *n, struct change *c, bool is_written) {
+    if (is_written) data_settle_committed(f, n); /* such a file may never be synced, and its log must not grow */
     ARRAY_ROOM(n->changes, n->changes_count, n->changes_capacity);
     c->sequence = f->sequence++;
+    c->written_by = is_written && has_journal(f) ? c->sequence + 1 : 0;
     n->changes[n->changes_count++] = *c;
 }
 
@@ -125,31 +129,57 @@ static uint64_t space_lacking(struct filesystem *f, struct node *n, uint64_t fro
     return end > from ? end - from - smaller_of(end - from, space_left(f, capacity_bytes)) : 0;
 }
 
-/* Writes to the backing file. For an append, sets w->offset. If only a part fits, lowers w->size, as in write(2). */
-static int write_locked(struct filesystem *f, struct node *n, struct write_request *w) {
-    uint64_t old_size = 0;
-    int error = get_file_size(n, &old_size);
-    if (error) return error;
-    if (w->append) w->offset = old_size;
-    uint64_t lacking = w->mapped ? 0 : space_lacking(f, n, w->offset, w->offset + w->size);
-    if (lacking && (lacking == w->size || w->direct)) return ENOSPC;
-    w->size -= lacking;
+/* Returns the offset of the first page of [offset, end) that has no block, or UINT64_MAX. The backing file has a hole
+ * wherever nothing was written, even if the space is reserved. */
+static uint64_t first_new_page(const struct node *n, uint64_t offset, uint64_t end, uint64_t file_size) {
+    for (uint64_t at = offset / PAGE_BYTES * PAGE_BYTES; at < end; at += PAGE_BYTES)
+        if (at >= file_size || lseek(n->data, (off_t)at, SEEK_DATA) != (off_t)at) return at;
+    return UINT64_MAX;
+}
 
-    uint64_t offset = w->offset, size = w->size, end = offset + size, more = end > old_size ? end - old_size : 0;
-    struct change c = {.offset = offset, .size = size, .old_size = old_size, .new_size = old_size + more};
-    c.writer = w->writer;
-    c.mapped = w->mapped;
-    error = save_old_bytes(n, &c, smaller_of(end, old_size));
-    if (!error) error = filesystem_record_error(f, pwrite_all(n->data, w->data, w->size, offset));
+/* Writes the part [from, end) of a request to the backing file, and logs it with the members that c already has. */
+static int write_part(struct filesystem *f, struct node *n, const struct write_request *w, uint64_t from, uint64_t end,
+                      struct change c) {
+    if (from == end) return 0;
+    c.offset = from;
+    c.size = end - from;
+    c.new_size = larger_of(c.old_size, end);
+    const uint8_t *data = (const uint8_t *)w->data + (from - w->offset);
+    int error = save_old_bytes(n, &c, smaller_of(end, c.old_size));
+    if (!error) error = filesystem_record_error(f, pwrite_all(n->data, data, (size_t)c.size, from));
     if (!error) {
-        change_add(f, n, &c);
+        c.in_background = !w->direct && !w->mapped && n->rewritten_until_ns > journal_now_ns(f);
+        if (c.in_background) journal_note_writeback(f);
+        change_add(f, n, &c, w->direct || c.in_background);
         return 0;
     }
     /* Roll back the failed write. */
     restore_old_bytes(n, &c);
-    if (more) resize_fd(n->data, old_size);
+    if (c.new_size > c.old_size) resize_fd(n->data, c.old_size);
     change_free(&c);
     return error;
+}
+
+/* Writes to the backing file. For an append, sets w->offset. If only a part fits, lowers w->size, as in write(2). */
+static int write_locked(struct filesystem *f, struct node *n, struct write_request *w) {
+    struct change c = {.writer = w->writer, .mapped = w->mapped, .new_pages_from = UINT64_MAX};
+    int error = get_file_size(n, &c.old_size);
+    if (error) return error;
+    if (w->append) w->offset = c.old_size;
+    uint64_t lacking = w->mapped ? 0 : space_lacking(f, n, w->offset, w->offset + w->size);
+    if (lacking && (lacking == w->size || w->direct)) return ENOSPC;
+    w->size -= lacking;
+
+    /* A write can begin as an overwrite, and go on as new data from some page on. */
+    uint64_t end = w->offset + w->size, new_from = model_of(f)->never_overwrites ? w->offset : end;
+    if (has_journal(f) && new_from == end) {
+        c.new_pages_from = first_new_page(n, w->offset, end, c.old_size);
+        uint64_t first_new = smaller_of(c.new_pages_from, c.old_size);
+        if (first_new < end) new_from = larger_of(w->offset, first_new / PAGE_BYTES * PAGE_BYTES);
+    }
+    error = write_part(f, n, w, w->offset, new_from, c);
+    c.is_new = true;
+    return error ? error : write_part(f, n, w, new_from, end, c);
 }
 
 /* Returns the index of the first page that ends after `offset`. */
@@ -176,6 +206,7 @@ static void copy_range(const struct node *n, uint64_t from, uint64_t to, const u
 
 int data_write(struct filesystem *f, struct node *n, struct write_request *w) {
     if (w->size == 0) return 0;
+    journal_begin_change(f);
     pthread_mutex_lock(&n->lock);
     int error = write_locked(f, n, w);
     if (!error) copy_range(n, w->offset, w->offset + w->size, w->data, nullptr);
@@ -195,43 +226,82 @@ static bool data_write_page(struct filesystem *f, struct node *n, const struct p
     return !error;
 }
 
+/* Zeroes [offset, end) with one change for each run of data, which gets the members that c already has. */
+static int punch_hole(struct filesystem *f, struct node *n, uint64_t offset, uint64_t end, struct change c) {
+    copy_range(n, offset, end, nullptr, nullptr);
+    c.hole = true;
+    c.new_size = c.old_size;
+    c.new_pages_from = UINT64_MAX;
+    int error = 0;
+    for (c.offset = offset; !error && (c.size = next_data(n->data, &c.offset, smaller_of(end, c.old_size)));) {
+        c.before = nullptr;
+        error = save_old_bytes(n, &c, c.offset + c.size);
+        if (!error) error = punch_fd(n->data, c.size, c.offset);
+        if (error)
+            change_free(&c);
+        else
+            change_add(f, n, &c, !c.is_remainder);
+        c.offset += c.size;
+    }
+    return error;
+}
+
+static void write_back_appends(struct filesystem *f, struct node *n) {
+    for (size_t i = 0; i < n->changes_count; i++) {
+        struct change *c = &n->changes[i];
+        if (c->new_size <= c->old_size) continue;
+        if (!c->written_by || c->in_background) c->written_by = f->sequence + 1; /* with the change that follows */
+        c->in_background = false;
+    }
+}
+
+void data_write_back(struct filesystem *f, struct node *n) {
+    pthread_mutex_lock(&n->lock);
+    bool needs_blocks = model_of(f)->never_overwrites;
+    for (size_t i = 0; i < n->changes_count; i++)
+        needs_blocks |= !n->changes[i].written_by && n->changes[i].is_new && n->changes[i].new_pages_from != UINT64_MAX;
+    for (size_t i = 0; needs_blocks && i < n->changes_count; i++) {
+        struct change *c = &n->changes[i];
+        if (c->written_by) continue;
+        c->written_by = f->sequence + 1; /* with the change that follows */
+        c->in_background = true;
+        journal_note_writeback(f);
+    }
+    pthread_mutex_unlock(&n->lock);
+}
+
+/* All three file systems write back a file when it is closed after a truncation to 0 (ext4_release_file,
+ * xfs_file_release, btrfs_release_file). FUSE reports a close in the background, at a time that would differ between
+ * runs. So we write back each write that follows within a second, unless the file is opened again first. */
 static int resize_locked(struct filesystem *f, struct node *n, uint64_t size) {
-    uint64_t old_size = 0;
-    int error = get_file_size(n, &old_size);
-    if (!error && size <= old_size) space_set_reserved(f, n->number, smaller_of(size, space_reserved(f, n->number)));
-    if (error || size == old_size) return error;
-    struct change c = {.resize = true, .offset = size, .old_size = old_size, .new_size = size};
-    error = save_old_bytes(n, &c, old_size);
+    struct change c = {.resize = true, .offset = size, .new_size = size};
+    int error = get_file_size(n, &c.old_size);
+    if (!error && size <= c.old_size) space_set_reserved(f, n->number, smaller_of(size, space_reserved(f, n->number)));
+    const struct model *m = model_of(f);
+    bool is_rewritten = size == 0 && has_journal(f) && (c.old_size > 0 || m->counts_empty_truncation);
+    if (!error && is_rewritten) n->rewritten_until_ns = journal_now_ns(f) + REWRITE_NS;
+    /* Setting the present length puts it in the journal, which matters if the disk has another one. */
+    if (error || (size == c.old_size && (n->changes_count == 0 || !has_journal(f)))) return error;
+
+    if (m->writes_back_at_resize) write_back_appends(f, n);
+    if (size < c.old_size && has_journal(f) && !m->never_overwrites)
+        error = punch_hole(f, n, size, page_end(size), (struct change){.is_remainder = true, .old_size = c.old_size});
+    if (!error) error = save_old_bytes(n, &c, c.old_size);
     if (!error) error = resize_fd(n->data, size);
     if (error) {
         change_free(&c);
         return error;
     }
-    change_add(f, n, &c);
-    copy_range(n, smaller_of(size, old_size), UINT64_MAX, nullptr, nullptr);
+    change_add(f, n, &c, true);
+    copy_range(n, smaller_of(size, c.old_size), UINT64_MAX, nullptr, nullptr);
     return 0;
 }
 
 int data_resize(struct filesystem *f, struct node *n, uint64_t size) {
+    journal_begin_change(f);
     pthread_mutex_lock(&n->lock);
     int error = resize_locked(f, n, size);
     pthread_mutex_unlock(&n->lock);
-    return error;
-}
-
-/* Zeroes [offset, end) in a file of the given size, with one change for each run of data. Needs n->lock. */
-static int punch_hole(struct filesystem *f, struct node *n, uint64_t offset, uint64_t end, uint64_t size) {
-    copy_range(n, offset, end, nullptr, nullptr);
-    int error = 0;
-    for (uint64_t length; !error && (length = next_data(n->data, &offset, smaller_of(end, size))); offset += length) {
-        struct change c = {.hole = true, .offset = offset, .size = length, .old_size = size, .new_size = size};
-        error = save_old_bytes(n, &c, offset + length);
-        if (!error) error = punch_fd(n->data, length, offset);
-        if (error)
-            change_free(&c);
-        else
-            change_add(f, n, &c);
-    }
     return error;
 }
 
@@ -240,10 +310,13 @@ int data_allocate(struct filesystem *f, struct node *n, int mode, uint64_t offse
     if (mode & ~(FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)) return EOPNOTSUPP;
     bool reserves = !(mode & FALLOC_FL_PUNCH_HOLE);
     uint64_t old_size = 0, end = offset + size;
+    journal_begin_change(f);
+    if (model_of(f)->never_overwrites) data_write_back(f, n); /* btrfs_fallocate */
     pthread_mutex_lock(&n->lock);
     int error = get_file_size(n, &old_size);
     if (!error && reserves && space_lacking(f, n, offset, end)) error = ENOSPC;
-    if (!error && mode & ~FALLOC_FL_KEEP_SIZE) error = punch_hole(f, n, offset, end, old_size);
+    if (!error && mode & ~FALLOC_FL_KEEP_SIZE)
+        error = punch_hole(f, n, offset, end, (struct change){.is_new = has_journal(f), .old_size = old_size});
     if (!error && !(mode & FALLOC_FL_KEEP_SIZE) && end > old_size) error = resize_locked(f, n, end);
     if (!error && reserves) space_set_reserved(f, n->number, larger_of(end, space_reserved(f, n->number)));
     pthread_mutex_unlock(&n->lock);
@@ -263,7 +336,7 @@ void data_claim_writes(struct node *n, pid_t thread, uint64_t *from, uint64_t *t
     pthread_mutex_unlock(&n->lock);
     if (high == 0) return;
     *from = low / PAGE_BYTES * PAGE_BYTES;
-    *to = (high + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES;
+    *to = page_end(high);
 }
 
 static void drop_oldest_changes(struct node *n, size_t count) {
@@ -273,97 +346,58 @@ static void drop_oldest_changes(struct node *n, size_t count) {
     memmove(n->changes, n->changes + count, n->changes_count * sizeof *n->changes);
 }
 
-void data_complete_sync(struct filesystem *f, struct node *n, const struct disk_sync *s, uint64_t failure) {
-    pthread_mutex_lock(&n->lock);
+static void drop_durable_changes(struct node *n) {
     size_t durable = 0;
+    while (durable < n->changes_count && n->changes[durable].settled == SETTLED_KEPT) durable++;
+    drop_oldest_changes(n, durable);
+}
+
+/* A commit does not visit the files, which would make each sync slow. Each file catches up when it needs to. A change
+ * that was written back is durable after a commit. An overwrite needs only a flush, unless its page may be new. */
+void data_settle_committed(struct filesystem *f, struct node *n) {
+    uint64_t committed = f->committed, flushed = larger_of(f->flushed, committed), writeback = f->committed_writeback;
+    if (n->settled_at == committed + flushed + writeback) return; /* they only grow */
+    n->settled_at = committed + flushed + writeback;
+    bool needs_commit = false;
+    for (size_t i = 0; i < n->changes_count; i++) {
+        struct change *c = &n->changes[i];
+        if (c->settled != SETTLED_NOT) continue;
+        bool is_in_journal = c->resize || c->is_new;
+        uint64_t saved_until = c->in_background ? writeback : is_in_journal || needs_commit ? committed : flushed;
+        if (c->written_by && c->written_by <= saved_until)
+            c->settled = SETTLED_KEPT;
+        else
+            needs_commit |= is_in_journal;
+    }
+    drop_durable_changes(n);
+}
+
+bool sync_covers(const struct disk_sync *s, const struct change *c) {
+    return c->sequence < s->end && (c->resize || (c->offset < s->to && c->offset + c->size > s->from));
+}
+
+bool data_complete_sync(struct filesystem *f, struct node *n, const struct disk_sync *s, uint64_t failure) {
+    pthread_mutex_lock(&n->lock);
+    data_settle_committed(f, n);
+    bool has_new_data = false;
     struct prng losses; /* the file has its own, because a sync of the disk visits the files in any order */
     if (failure) prng_seed(&losses, failure, n->changes_count);
     for (size_t i = 0; i < n->changes_count && n->changes[i].sequence < s->end; i++) {
         struct change *c = &n->changes[i];
-        bool covered = c->resize || (c->offset < s->to && c->offset + c->size > s->from);
-        if (c->settled != SETTLED_NOT || !covered) continue;
+        if (c->settled != SETTLED_NOT || !sync_covers(s, c)) continue;
         bool lost = failure && prng_chance(&losses, LOST_BY_FAILED_SYNC_PPM);
         c->settled = lost ? SETTLED_LOST : SETTLED_KEPT;
-        if (failure && !c->resize)
+        has_new_data |= c->resize || c->is_new;
+        if (failure && !c->resize && !c->is_remainder)
             filesystem_count(f, lost ? &f->counters.writes_dropped : &f->counters.writes_kept, 1);
     }
-    while (durable < n->changes_count && n->changes[durable].settled == SETTLED_KEPT) durable++;
-    drop_oldest_changes(n, durable);
+    drop_durable_changes(n);
     pthread_mutex_unlock(&n->lock);
+    return has_new_data;
 }
 
 void data_discard_log(struct node *n) {
     drop_oldest_changes(n, n->changes_count);
-}
-
-static void draw_fates(struct filesystem *f, struct node *n, struct disk_crash chances, struct map64 *newest) {
-    bool written = false; /* an unsynced ordinary write reached the disk */
-    for (size_t i = 0; i < n->changes_count; i++) {
-        struct change *c = &n->changes[i];
-        c->fate = c->settled == SETTLED_KEPT ? DISK_KEPT : DISK_DROPPED;
-        if (c->settled == SETTLED_NOT) c->fate = disk_draw_fate(&f->prng, chances);
-        if (c->resize) continue;
-        /* A page enters the log late, so it may have been changed before the ordinary writes that it overlaps. */
-        struct disk_write any = {newest, 0, c->offset, c->size};
-        if (c->mapped && written && disk_final_fate(any, DISK_DROPPED) != DISK_DROPPED) c->fate = DISK_KEPT;
-        c->grows = disk_draw_sectors((struct disk_write){newest, i, c->offset, c->size}, c->fate, &f->prng);
-        written |= !c->mapped && c->settled == SETTLED_NOT && c->fate != DISK_DROPPED;
-    }
-}
-
-/* Also settles the change's fate. As in a journal, a change of length survives if a newer one does, or a newer write to
- * the sectors that it removed or added. *reach is the end of what the newer surviving changes touch. */
-static int undo_change(struct node *n, struct change *c, struct disk_write w, uint64_t *reach) {
-    int error = 0;
-    if (c->resize) {
-        if (smaller_of(c->old_size, c->new_size) < *reach) c->fate = DISK_KEPT;
-        if (c->fate == DISK_KEPT) *reach = UINT64_MAX;
-        if (c->fate == DISK_KEPT && c->new_size < c->old_size && c->new_size % DISK_SECTOR_BYTES) {
-            /* Zeroing the rest of the last sector stores that sector. */
-            uint64_t *newest = map64_put(w.newest, c->new_size / DISK_SECTOR_BYTES, nullptr);
-            *newest = larger_of(*newest, w.number);
-        }
-    } else if ((c->fate = disk_final_fate(w, c->fate)) != DISK_DROPPED) {
-        *reach = larger_of(*reach, ((c->offset + c->size - 1) | (DISK_SECTOR_BYTES - 1)) + 1);
-        c->after = c->hole ? nullptr : xcalloc(1, (size_t)c->size);
-        if (c->after) error = pread_all(n->data, c->after, (size_t)c->size, c->offset, &(size_t){});
-    }
-    if (!error && c->new_size != c->old_size) error = resize_fd(n->data, c->old_size);
-    return error ? error : restore_old_bytes(n, c);
-}
-
-static int redo_change(struct node *n, const struct change *c, struct disk_write w) {
-    if (c->resize) return c->fate == DISK_KEPT ? resize_fd(n->data, c->new_size) : 0;
-    uint64_t size = 0;
-    int error = 0;
-    for (uint64_t at = c->offset; !error && (size = disk_next_stored(w, &at)); at += size)
-        error =
-            c->hole ? punch_fd(n->data, size, at) : pwrite_all(n->data, c->after + (at - c->offset), (size_t)size, at);
-    if (error || !c->grows || (error = get_file_size(n, &size))) return error;
-    return resize_fd(n->data, larger_of(size, c->offset + c->size));
-}
-
-int data_power_loss(struct filesystem *f, struct node *n, struct disk_crash fate, struct file_loss *loss) {
-    if (n->changes_count == 0) return 0;
-    struct map64 newest = {};
-    uint64_t reach = 0;
-    int error = node_open_data(n);
-    draw_fates(f, n, fate, &newest);
-    for (size_t i = n->changes_count; i-- > 0 && !error;) {
-        struct change *c = &n->changes[i];
-        error = undo_change(n, c, (struct disk_write){&newest, i, c->offset, c->size}, &reach);
-    }
-    for (size_t i = 0; i < n->changes_count && !error; i++) {
-        const struct change *c = &n->changes[i];
-        error = redo_change(n, c, (struct disk_write){&newest, i, c->offset, c->size});
-        if (c->resize) continue;
-        if (c->settled == SETTLED_NOT) disk_count_fate(&f->counters, c->fate);
-        loss->writes_torn += c->fate == DISK_TORN;
-        loss->writes_lost += c->fate == DISK_DROPPED;
-    }
-    map64_free(&newest);
-    data_discard_log(n);
-    return error ? error : get_file_size(n, &loss->size_after);
 }
 
 ssize_t mapped_read(struct node *n, void *data, size_t size, uint64_t offset) {

@@ -102,11 +102,13 @@ void filesystem_counters(struct filesystem *f, struct disk_counters *out) {
 
 static void count_unsynced(struct filesystem *f, struct node *n, void *count) {
     pthread_mutex_lock(&n->lock);
+    data_settle_committed(f, n);
     for (size_t i = 0; i < n->changes_count; i++) *(uint64_t *)count += n->changes[i].settled == SETTLED_NOT;
     pthread_mutex_unlock(&n->lock);
 }
 
 uint64_t filesystem_unsynced(struct filesystem *f) {
+    journal_run_timers(f);
     pthread_mutex_lock(&f->names);
     uint64_t count = f->name_changes_count;
     pthread_mutex_unlock(&f->names);
@@ -265,6 +267,7 @@ void filesystem_free(struct filesystem *f) {
     losses_clear(f);
     conditions_free(f);
     map64_free(&f->reserved);
+    map64_free(&f->logged);
     free(f->losses);
     free(f->name_changes);
     free(f->mountpoint);

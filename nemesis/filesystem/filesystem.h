@@ -2,17 +2,19 @@
  * A file system for real processes that loses unsynced data: a FUSE passthrough to a backing folder, with an undo log.
  * Each write, truncate, create, unlink and rename records the old state. A sync discards the records that it covers. A
  * power loss undoes the others, and keeps, drops or tears each change. The file system can also stall, fail or fake
- * syncs, fail reads and writes, corrupt reads, run full, and be slow. syncs.c says what each kind of sync covers.
+ * syncs, fail reads and writes, corrupt reads, run full, and be slow.
  *
- * It takes the same conditions as the simulator's disk (nemesis/disk.h), but its power loss keeps name changes in
- * order (see name_log.c). Threads of the calling process serve it; the mount ends with the process or its mount
+ * It takes the same conditions as the simulator's disk (nemesis/disk.h), but its power loss imitates ext4, XFS or
+ * btrfs (see model.c). Threads of the calling process serve it; the mount ends with the process or its mount
  * namespace. The thread that changes conditions must not access files below `mountpoint`.
  */
 #pragma once
 
 #include <sys/types.h>
 
+#include "base/json.h"
 #include "nemesis/disk_faults.h"
+#include "nemesis/filesystem/type.h"
 
 struct filesystem;
 
@@ -22,12 +24,15 @@ void filesystem_free(struct filesystem *f); /* unmounts and frees f; the unmount
 
 struct filesystem_settings {
     uint64_t sync_min_ns, sync_max_ns; /* a sync takes a random time in this range, to which faults add */
-    bool folder_sync;                  /* only a sync of its own folder makes a change of a name durable */
+    enum filesystem_type type;
+    bool folder_sync; /* in place of `type`, keeps only what POSIX promises */
     /* The programs run in simulated time. The file system then never waits, and its threads do nothing after they have
      * answered a request. The caller uses filesystem_capture_sync and filesystem_expire_reads instead. */
     bool simulated;
 };
 void filesystem_configure(struct filesystem *f, struct filesystem_settings s); /* call it before any program runs */
+/* Sets the clock of the journal's timer, which any thread may read. Without one, time stands still. */
+void filesystem_set_clock(struct filesystem *f, uint64_t (*now_ns)(const void *ctx), const void *ctx);
 void filesystem_condition(struct filesystem *f, const struct disk_condition *c);
 struct disk_condition filesystem_condition_now(struct filesystem *f);
 
@@ -53,6 +58,7 @@ struct disk_sync { /* a sync that has begun; it needs no cleanup if it never end
     ino_t file;        /* SYNC_FILE: a file or folder */
     uint64_t from, to; /* the range of bytes that it covers */
     uint64_t end;      /* it covers the changes with lower sequence numbers */
+    bool data_only;    /* fdatasync */
     uint64_t duration_ns;
     uint32_t error_ppm, lie_ppm;
     int error;    /* the errno value if it fails */
@@ -88,9 +94,22 @@ bool filesystem_is_off(struct filesystem *f);
 /* Like filesystem_power_loss, but removes all files. */
 [[nodiscard]] int filesystem_erase(struct filesystem *f, struct error *e);
 
+enum loss_reason : uint8_t { /* why a change was not durable; of several reasons, the last one here counts */
+                             LOSS_NOT_SYNCED,
+                             LOSS_SYNC_RUNNING,
+                             LOSS_SYNC_LIED,
+                             LOSS_SYNC_FAILED,
+};
 struct file_loss { /* what a power loss did to one file or folder */
     char *path;    /* relative to the mount point */
     enum { FILE_STAYED, FILE_GONE, FILE_BACK, FILE_REPLACED /* the name leads to an earlier file again */ } name;
+    /* If a rename was lost, the file's other name: the old one, or for FILE_BACK the new one. Otherwise NULL. */
+    char *other_path;
+    bool follows_folder; /* its own name is unchanged, but its folder is gone or back */
+    bool was_synced;     /* FILE_GONE: it was synced, or a file in it was */
+    bool has_zeros;      /* in the place of appended data */
+    bool is_damage;      /* by filesystem_damage */
+    enum loss_reason name_reason, data_reason;
     uint64_t writes_lost, writes_torn, size_before, size_after;
     bool has_flipped_bit;
     uint64_t flipped_at; /* the offset of its byte */
@@ -98,6 +117,7 @@ struct file_loss { /* what a power loss did to one file or folder */
 /* Returns the files that the last power loss changed, sorted by path, and then the one that was damaged. They are
  * valid until the next power loss. */
 const struct file_loss *filesystem_losses(const struct filesystem *f, size_t *count);
+json_t *file_loss_json(const struct filesystem *f, const struct file_loss *l); /* the keys of `lost_files` about it */
 
 void filesystem_counters(struct filesystem *f, struct disk_counters *out);
 /* Returns the first errno value from the machine's real disk (full, over quota, read-only, broken), or 0. Injected

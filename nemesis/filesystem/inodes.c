@@ -39,12 +39,13 @@ static void node_free(struct filesystem *f, struct node *n) {
     free(n);
 }
 
-/* Needs the lock `table`. Unsynced changes keep a node alive, unless its file is deleted and cannot be restored. */
+/* Needs the lock `table`. Uncommitted changes keep a node alive, unless its file is deleted and cannot be restored.
+ * Otherwise, what a power loss does would depend on when Linux forgets files. */
 static void free_if_unused(struct filesystem *f, struct node *n) {
     struct stat st;
     if (n == f->root || n->lookups || n->references || n->opens) return;
     bool deleted = fstat(n->fd, &st) == 0 && st.st_nlink == 0;
-    if (deleted || n->changes_count + n->pages_count == 0) node_free(f, n);
+    if (deleted || (n->changes_count + n->pages_count == 0 && n->names_changed_at <= f->committed)) node_free(f, n);
 }
 
 int node_open_root(struct filesystem *f) {
@@ -135,8 +136,7 @@ int node_stat(struct filesystem *f, struct node *n, struct stat *st) {
     pthread_mutex_lock(&f->table);
     st->st_nlink = n->folder && n->trashed ? 0 : st->st_nlink - (nlink_t)smaller_of(n->trashed, st->st_nlink);
     pthread_mutex_unlock(&f->table);
-    uint64_t pages = (space_reserved(f, n->number) + PAGE_BYTES - 1) / PAGE_BYTES;
-    st->st_blocks = (blkcnt_t)larger_of((uint64_t)st->st_blocks, pages * (PAGE_BYTES / S_BLKSIZE));
+    st->st_blocks = (blkcnt_t)larger_of((uint64_t)st->st_blocks, page_end(space_reserved(f, n->number)) / S_BLKSIZE);
     return 0;
 }
 

@@ -5,8 +5,13 @@
  *   conditions.c  keeps the faults, and finds those of a file
  *   serve.c       answers FUSE requests
  *   inodes.c      tracks files and folders
+ *   model.c       how ext4, XFS and btrfs differ; read it first
+ *   journal.c     the journal, its timer and its commits
+ *   partial_syncs.c  the syncs that save only some names
  *   data_log.c    the undo log of a file's bytes, and the pages that were changed through mmap
+ *   data_loss.c   what a power loss does to those bytes
  *   name_log.c    the undo log of all names
+ *   loss_text.c   says what a power loss did to a file, and why
  *   syncs.c       syncs and writeback
  *   power.c       applies a power loss; backups, and damage to stored data
  *
@@ -30,6 +35,23 @@
 #define WORKERS_MAX 256               /* the most requests that can wait at once, mainly stalled syncs */
 #define PAGE_BYTES 4096u
 
+enum sync_rule : uint8_t {                   /* what the sync of a file or folder saves besides the file's own data */
+                           SYNC_COMMITS,     /* the whole journal, if that has a change of this file or folder */
+                           SYNC_LOGS_OWN,    /* its own names, and a few others (see partial_syncs.c) */
+                           SYNC_FOLDER_ONLY, /* the names in a folder, and no name of a file */
+};
+
+struct model {
+    enum sync_rule sync;
+    uint32_t commit_s; /* the journal's timer; 0: there is no journal */
+    bool folder_sync_always_commits, fdatasync_ignores_renames;
+    bool writes_back_at_rename;     /* a file that replaces another one */
+    bool writes_back_at_resize;     /* the appends before a change of length */
+    bool counts_empty_truncation;   /* see resize_locked: it also writes back a file that was empty already */
+    bool stores_length_before_data; /* so that zeros can take the place of an append */
+    bool never_overwrites;          /* copy-on-write: all data is new data */
+};
+
 enum settled { SETTLED_NOT, SETTLED_KEPT, SETTLED_LOST }; /* the outcome of the sync that covered a change */
 
 struct old_bytes { /* a range that a change replaced */
@@ -39,15 +61,21 @@ struct old_bytes { /* a range that a change replaced */
     uint8_t data[];
 };
 
-struct change {  /* a change of a file's bytes */
-    bool resize; /* true for a change of length; false for a write of [offset, offset + size) */
-    bool mapped; /* the write stores a page that was changed through mmap */
-    bool hole;   /* the write punches a hole */
-    bool grows;  /* this and `fate` are drawn in a power loss */
-    enum disk_fate fate;
+struct change {                     /* a change of a file's bytes */
+    bool resize;                    /* true for a change of length; false for a write of [offset, offset + size) */
+    bool mapped;                    /* the write stores a page that was changed through mmap */
+    bool hole;                      /* the write punches a hole */
+    bool is_new;                    /* the write is new data, as model.c defines it */
+    bool is_remainder;              /* the write is the zeros that a truncation puts in the rest of its last page */
+    bool in_background;             /* nobody waits for its writeback to end */
+    bool sets_length;               /* this and the next three are decided in a power loss */
+    enum disk_fate fate, head_fate; /* see store_new_data for the second */
+    uint64_t grows_to;              /* the file gets at least this length, even without the data */
     enum settled settled;
     pid_t writer; /* the thread that wrote with O_DSYNC, until its sync begins; otherwise 0 */
     uint64_t sequence, offset, size, old_size, new_size;
+    uint64_t new_pages_from;  /* the offset of its first page that had no block, or UINT64_MAX */
+    uint64_t written_by;      /* its writeback began before the change with this number; 0: not yet */
     struct old_bytes *before; /* the old bytes; a truncation saves no holes */
     uint8_t *after;           /* the new bytes, saved when a power loss undoes the change; NULL for a hole */
 };
@@ -65,23 +93,39 @@ struct node { /* a file, folder or link that the kernel knows, or that has unsyn
     bool folder;
     _Atomic bool may_be_mapped; /* it was opened for reading and writing */
     _Atomic bool was_read;      /* during a read fault, since the last filesystem_expire_reads */
-    uint64_t names_synced_by;   /* used by name_log.c, under the lock `names` */
-    uint64_t lookups;           /* the kernel's lookup count; `table` protects this and the next three members */
+    bool is_new;                /* its creation is not durable; `names` protects this and the next member */
+    uint64_t name_logged_at;    /* btrfs: the number of the next change when it last logged the name without the data */
+    _Atomic uint64_t names_changed_at; /* the number after the last change of its names, or of those in it */
+    uint64_t lookups;                  /* the kernel's lookup count; `table` protects this and the next three members */
     uint32_t references;
     uint32_t opens;
     uint32_t trashed;     /* how many of its links are in the trash */
     pthread_mutex_t lock; /* protects the members below */
     struct change *changes;
     size_t changes_count, changes_capacity;
-    struct page *pages; /* sorted by offset */
+    uint64_t settled_at;         /* see data_settle_committed */
+    uint64_t rewritten_until_ns; /* see resize_locked */
+    struct {
+        struct disk_sync sync;
+        enum loss_reason reason;
+    } last_sync; /* explains a loss of what it covers */
+    bool was_synced;
+    bool has_fates;               /* this and the next two members are set in a power loss */
+    uint64_t parked_at;           /* see undo_name_change */
+    enum loss_reason name_reason; /* of its lost changes of names */
+    struct page *pages;           /* sorted by offset */
     size_t pages_count, pages_capacity;
     struct node *previous, *next;
 };
 
 enum name_kind { NAME_CREATE, NAME_REMOVE, NAME_RENAME, NAME_EXCHANGE };
+enum name_leftover : uint8_t { LEFTOVER_NONE, LEFTOVER_SOURCE, LEFTOVER_REPLACED }; /* a removal that is not durable */
 struct name_change { /* a change of a folder's entries; undone newest first */
     enum name_kind kind;
     bool durable;
+    bool is_in_log;              /* btrfs has added this rename to its log, which the next sync of any change saves */
+    bool needs_commit;           /* or else it leaves `folder`, which btrfs then cannot log */
+    enum name_leftover leftover; /* of a durable rename */
     uint64_t sequence;
     uint64_t trash; /* the number in the trash of the removed or replaced file, or 0 */
     union {
@@ -92,6 +136,19 @@ struct name_change { /* a change of a folder's entries; undone newest first */
     };
     char *name, *to;
 };
+
+/* These two return the entry that the change makes, or that a removal removes. */
+static inline const struct node *name_change_folder(const struct name_change *c) {
+    return c->to_folder ? c->to_folder : c->folder;
+}
+
+static inline const char *name_change_name(const struct name_change *c) {
+    return c->to ? c->to : c->name;
+}
+
+static inline struct node *name_change_removes(const struct name_change *c) { /* what `trash` stands for */
+    return c->kind == NAME_RENAME ? c->replaced : c->child;
+}
 
 enum make_kind { MAKE_FILE, MAKE_FOLDER, MAKE_LINK, MAKE_SYMLINK }; /* MAKE_FILE includes devices, pipes and sockets */
 struct new_entry {
@@ -146,7 +203,18 @@ struct filesystem {
     pthread_mutex_t names; /* protects the log of name changes; held while a name changes */
     struct name_change *name_changes;
     size_t name_changes_count, name_changes_capacity;
-    uint64_t name_syncs, trash_next;
+    uint64_t trash_next;
+    struct map64 logged; /* btrfs: maps an inode number to the end of the last sync that logged it */
+
+    /* The journal. Each of the four marks holds for the changes with lower numbers. Only writers need `names`. */
+    _Atomic uint64_t committed;           /* the last commit has saved them */
+    _Atomic uint64_t flushed;             /* a sync has emptied the disk's own cache after them */
+    _Atomic uint64_t completed;           /* their writeback in the background has ended */
+    _Atomic uint64_t committed_writeback; /* what `completed` was at the last commit */
+    _Atomic uint64_t commit_due_ns;       /* 0 if the journal is empty */
+    _Atomic uint64_t completion_due_ns;   /* 0 if no writeback runs in the background */
+    uint64_t (*now_ns)(const void *ctx);
+    const void *clock_ctx;
 
     pthread_mutex_t table;  /* protects nodes and handles */
     struct map64 by_number; /* maps an inode number to its struct node *, or to 0 if the node was freed */
@@ -184,6 +252,10 @@ static inline uint64_t larger_of(uint64_t a, uint64_t b) {
     return a > b ? a : b;
 }
 
+static inline uint64_t page_end(uint64_t offset) { /* rounds up to whole pages */
+    return (offset + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES;
+}
+
 /* Returns true with the probability `ppm`, and then increments *counter unless it is NULL. */
 bool filesystem_fault_occurs(struct filesystem *f, uint32_t ppm, uint64_t *counter);
 void filesystem_count(struct filesystem *f, uint64_t *counter, uint64_t by);
@@ -194,6 +266,32 @@ void space_set_reserved(struct filesystem *f, ino_t number, uint64_t bytes);
 uint64_t space_left(struct filesystem *f, uint64_t capacity_bytes); /* UINT64_MAX if that is 0 */
 [[nodiscard]] int session_open(struct filesystem *f, struct error *e);
 void session_close(struct filesystem *f); /* works even if processes have open files */
+
+const struct model *model_of(const struct filesystem *f); /* model.c */
+
+static inline bool has_journal(const struct filesystem *f) {
+    return model_of(f)->commit_s > 0;
+}
+
+/* journal.c */
+
+uint64_t journal_now_ns(const struct filesystem *f);
+void journal_run_timers(struct filesystem *f);     /* call it before a sync or a power loss, without any lock */
+void journal_begin_change(struct filesystem *f);   /* likewise before a change */
+void journal_note_writeback(struct filesystem *f); /* one has begun in the background */
+/* Completes a successful sync of n, or of the whole disk if n is NULL. `has_new_data` is from data_complete_sync. */
+void journal_complete_sync(struct filesystem *f, const struct node *n, const struct disk_sync *s, bool has_new_data);
+/* These two are for a power loss. The first returns the `end` of a commit that happened by chance, or 0. */
+uint64_t journal_draw_early_commit(struct filesystem *f, struct disk_crash chances);
+void journal_commit_early(struct filesystem *f, uint64_t end);
+void journal_reset(struct filesystem *f); /* when no change is left */
+
+/* partial_syncs.c: these need the lock `names`. */
+
+void partial_sync_folder(struct filesystem *f, const struct node *folder, uint64_t end);
+/* Completes a sync on btrfs. If it returns false, the caller must commit instead. */
+bool partial_sync_log(struct filesystem *f, const struct node *n, uint64_t end, bool has_new_data);
+bool partial_sync_has_logged(const struct filesystem *f, const struct node *n); /* since the last commit */
 
 /* conditions.c */
 
@@ -252,7 +350,12 @@ struct proc_path node_path(const struct node *n); /* returns /proc/self/fd/N, by
 
 /* data_log.c: each int result is 0 or an errno value. */
 
+int pread_all(int fd, void *data, size_t size, uint64_t offset, size_t *got);
 int pwrite_all(int fd, const void *data, size_t size, uint64_t offset);
+int resize_fd(int fd, uint64_t size);
+int punch_fd(int fd, uint64_t size, uint64_t offset);
+int get_file_size(struct node *n, uint64_t *size);
+int restore_old_bytes(struct node *n, const struct change *c);
 /* Passes the bytes in [from, end) to `visit` in pieces, in order, and skips the holes. */
 int visit_data(int fd, uint64_t from, uint64_t end, int (*visit)(void *ctx, struct bytes data, uint64_t offset),
                void *ctx);
@@ -270,17 +373,29 @@ int data_resize(struct filesystem *f, struct node *n, uint64_t size);
 int data_allocate(struct filesystem *f, struct node *n, int mode, uint64_t offset, uint64_t size);
 /* If the thread has just written with O_DSYNC, sets [*from, *to) to the pages of that write. */
 void data_claim_writes(struct node *n, pid_t thread, uint64_t *from, uint64_t *to);
-/* Completes a sync. `failure` is 0 for success, and otherwise a random number that selects the changes to lose. */
-void data_complete_sync(struct filesystem *f, struct node *n, const struct disk_sync *s, uint64_t failure);
-/* Undoes the changes that the power loss does not keep, in the backing folder, and records them in *loss. */
-int data_power_loss(struct filesystem *f, struct node *n, struct disk_crash fate, struct file_loss *loss);
-void data_discard_log(struct node *n); /* discards the undo log without changing the file */
+bool sync_covers(const struct disk_sync *s, const struct change *c);
+/* Completes a sync. `failure` is 0 for success, and otherwise a random number that selects the changes to lose.
+ * Returns whether it has covered new data or a change of length. */
+bool data_complete_sync(struct filesystem *f, struct node *n, const struct disk_sync *s, uint64_t failure);
+void data_write_back(struct filesystem *f, struct node *n);       /* if the file has data that needs new blocks */
+void data_settle_committed(struct filesystem *f, struct node *n); /* needs n->lock */
+void data_discard_log(struct node *n);                            /* discards the undo log without changing the file */
 void mapped_write(struct node *n, const void *data, size_t size, uint64_t offset); /* takes pages from Linux */
 ssize_t mapped_read(struct node *n, void *data, size_t size, uint64_t offset);     /* like pread, but sees the pages */
 /* Moves the pages in [from, to) to the file and its undo log. Returns how many of them changed the file. */
 size_t mapped_store(struct filesystem *f, struct node *n, uint64_t from, uint64_t to);
 size_t mapped_fetch(struct filesystem *f, struct node *n); /* likewise for all pages, also those that Linux still has */
 size_t mapped_store_all(struct filesystem *f);             /* likewise for all files */
+
+/* data_loss.c */
+
+/* Returns the chances for each member of a group, such as the files of a disk. */
+struct disk_crash draw_shared_fate(struct prng *p, struct disk_crash chances);
+/* Draws the fates of the file's changes. Returns the `end` of the commit that those need which survive, or 0. */
+uint64_t data_draw_fates(struct filesystem *f, struct node *n, struct disk_crash chances);
+/* After that commit, undoes the changes that do not survive, in the backing folder, and records them in *loss. Returns
+ * 0 or an errno value. */
+int data_power_loss(struct filesystem *f, struct node *n, struct file_loss *loss);
 
 /* name_log.c: each int result is 0 or an errno value. The caller must not hold the lock `names`. */
 
@@ -289,15 +404,14 @@ int names_add(struct filesystem *f, struct node *folder, const char *name, const
 int names_remove(struct filesystem *f, struct node *folder, const char *name, bool is_folder);
 int names_rename(struct filesystem *f, struct node *folder, const char *name, struct node *to_folder, const char *to,
                  unsigned flags);
-/* Completes a sync of n, or of the whole disk if n is NULL, that covers changes before `end`. */
-void names_complete_sync(struct filesystem *f, struct node *n, uint64_t end);
-int names_power_loss(struct filesystem *f, struct disk_crash fate);
+void names_drop_durable(struct filesystem *f); /* this one needs the lock */
+int names_undo_all(struct filesystem *f);
 void names_discard_log(struct filesystem *f); /* makes all changes durable */
 
 extern const struct fuse_lowlevel_ops serve_ops; /* serve.c */
 
 /* syncs.c: begins a thread's sync of a file or folder. Returns true if it was captured, and must return at once. */
-bool sync_begin_file(struct filesystem *f, struct node *n, pid_t thread, struct disk_sync *s);
+bool sync_begin_file(struct filesystem *f, struct node *n, pid_t thread, bool data_only, struct disk_sync *s);
 
 /* power.c */
 

@@ -1,12 +1,6 @@
 /*
  * The undo log of names. A removed or replaced file is moved to a hidden trash folder, so that it can be restored. It
- * is really removed once the change is durable.
- *
- * Name changes survive in order, as on ext4 and XFS, which write them to one journal: a sync of a folder makes its
- * changes and all older ones durable. So does the sync of a file or folder that got or lost a name. A power loss keeps
- * a prefix of the others.
- * With the setting folder_sync, a sync of a folder covers only that folder, and the sync of a file no name at all.
- * Pillai et al., All File Systems Are Not Created Equal, OSDI 2014, compare file systems.
+ * is really removed once the change is durable, which journal.c and partial_syncs.c decide.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -35,13 +29,17 @@ static void record_name_change(struct filesystem *f, struct name_change c) {
     c.sequence = f->sequence++;
     c.name = xstrdup(c.name);
     if (c.to) c.to = xstrdup(c.to);
-    for (size_t i = 0; i < 4; i++) node_hold(f, c.nodes[i]);
+    for (size_t i = 0; i < 4; i++) {
+        node_hold(f, c.nodes[i]);
+        if (c.nodes[i]) c.nodes[i]->names_changed_at = c.sequence + 1;
+    }
     f->name_changes[f->name_changes_count++] = c;
 }
 
 /* Frees the record, and permanently removes its file in the trash. */
 static void free_name_change(struct filesystem *f, struct name_change *c) {
-    struct node *gone = c->kind == NAME_RENAME ? c->replaced : c->child;
+    struct node *gone = name_change_removes(c);
+    if (c->kind == NAME_CREATE && c->durable) c->child->is_new = false;
     if (c->trash) {
         unlinkat(f->trash, trash_path(c->trash).text, gone->folder ? AT_REMOVEDIR : 0);
         adjust_trashed_count(f, gone, -1);
@@ -64,6 +62,7 @@ static int create_entry(struct node *folder, const char *name, const struct new_
 
 int names_add(struct filesystem *f, struct node *folder, const char *name, const struct new_entry *m,
               struct node **out) {
+    journal_begin_change(f);
     pthread_mutex_lock(&f->names);
     int error = filesystem_record_error(f, create_entry(folder, name, m));
     if (!error) {
@@ -75,7 +74,10 @@ int names_add(struct filesystem *f, struct node *folder, const char *name, const
             errno = 0; /* without permission to change the owner, the file stays ours */
         error = node_lookup(f, folder, name, out);
     }
-    if (!error && m->kind != MAKE_LINK) space_set_reserved(f, (*out)->number, 0); /* inode numbers are reused */
+    if (!error && m->kind != MAKE_LINK) {
+        (*out)->is_new = true;
+        space_set_reserved(f, (*out)->number, 0); /* inode numbers are reused */
+    }
     struct name_change c = {NAME_CREATE, .folder = folder, .child = *out, .name = (char *)(uintptr_t)name};
     if (!error) record_name_change(f, c);
     pthread_mutex_unlock(&f->names);
@@ -102,6 +104,7 @@ static int move_to_trash(struct filesystem *f, struct node *folder, const char *
 
 int names_remove(struct filesystem *f, struct node *folder, const char *name, bool is_folder) {
     struct name_change c = {.kind = NAME_REMOVE, .folder = folder, .name = (char *)(uintptr_t)name};
+    journal_begin_change(f);
     pthread_mutex_lock(&f->names);
     int error = node_lookup(f, folder, name, &c.child);
     if (!error) {
@@ -133,6 +136,10 @@ static int rename_locked(struct filesystem *f, struct name_change *c, unsigned f
         return error;
     }
     c->kind = exchange ? NAME_EXCHANGE : NAME_RENAME;
+    c->is_in_log =
+        partial_sync_has_logged(f, c->child) || partial_sync_has_logged(f, c->folder); /* btrfs_log_new_name */
+    c->needs_commit = !c->is_in_log && c->folder != c->to_folder;
+    if (c->trash && model_of(f)->writes_back_at_rename) data_write_back(f, c->child);
     record_name_change(f, *c);
     return 0;
 }
@@ -142,6 +149,7 @@ int names_rename(struct filesystem *f, struct node *folder, const char *name, st
     struct name_change c = {
         .folder = folder, .to_folder = to_folder, .name = (char *)(uintptr_t)name, .to = (char *)(uintptr_t)to};
     if (flags != 0 && flags != RENAME_NOREPLACE && flags != RENAME_EXCHANGE) return EINVAL;
+    journal_begin_change(f);
     pthread_mutex_lock(&f->names);
     int error = node_lookup(f, folder, name, &c.child);
     if (!error) {
@@ -155,59 +163,37 @@ int names_rename(struct filesystem *f, struct node *folder, const char *name, st
     return error;
 }
 
-static bool sync_covers(const struct name_change *c, const struct node *synced) {
-    return !synced || c->folder == synced || c->to_folder == synced || c->child == synced || c->replaced == synced;
-}
-
-/* Marks the changes that a sync covers, and all older ones. */
-static void mark_in_order(struct filesystem *f, const struct node *synced, uint64_t end) {
-    bool durable = false;
-    for (size_t i = f->name_changes_count; i-- > 0;) {
-        struct name_change *c = &f->name_changes[i];
-        c->durable = durable = durable || (c->sequence < end && sync_covers(c, synced));
+/* Replaces a durable rename by its part that is not, which is the removal of one name. */
+static void keep_leftover(struct filesystem *f, struct name_change *c) {
+    bool is_source = c->leftover == LEFTOVER_SOURCE;
+    struct name_change removal = {NAME_REMOVE, .needs_commit = is_source && c->needs_commit, .sequence = c->sequence};
+    removal.folder = is_source ? c->folder : c->to_folder;
+    removal.child = is_source ? c->child : c->replaced;
+    removal.name = xstrdup(is_source ? c->name : c->to);
+    for (size_t i = 0; i < 4; i++) node_hold(f, removal.nodes[i]);
+    if (!is_source) {
+        removal.trash = c->trash;
+        c->trash = 0;
+    } else if (linkat(AT_FDCWD, node_path(c->child).text, f->trash, trash_path(++f->trash_next).text,
+                      AT_SYMLINK_FOLLOW) == 0) {
+        removal.trash = f->trash_next;
+        adjust_trashed_count(f, c->child, 1);
     }
+    free_name_change(f, c);
+    *c = removal;
 }
 
-static bool is_synced_now(const struct filesystem *f, const struct node *n) {
-    return n && n->names_synced_by == f->name_syncs;
-}
-
-/* Marks the changes of one folder, and the older ones that could not be undone without them: those of the other folder
- * of a rename, and those that emptied a removed folder. Moving a folder to another one marks all older changes. */
-static void mark_folder(struct filesystem *f, struct node *folder, uint64_t end) {
-    bool all = false;
-    folder->names_synced_by = ++f->name_syncs;
-    for (size_t i = f->name_changes_count; i-- > 0;) {
-        struct name_change *c = &f->name_changes[i];
-        c->durable = c->sequence < end && (all || is_synced_now(f, c->folder) || is_synced_now(f, c->to_folder));
-        if (!c->durable) continue;
-        c->folder->names_synced_by = f->name_syncs;
-        if (c->trash) (c->kind == NAME_RENAME ? c->replaced : c->child)->names_synced_by = f->name_syncs;
-        if (!c->to_folder || c->to_folder == c->folder) continue;
-        c->to_folder->names_synced_by = f->name_syncs;
-        all |= c->child->folder || (c->replaced && c->replaced->folder);
-    }
-}
-
-static void drop_durable_changes(struct filesystem *f) {
+void names_drop_durable(struct filesystem *f) {
     size_t left = 0;
     for (size_t i = 0; i < f->name_changes_count; i++) {
-        if (f->name_changes[i].durable)
-            free_name_change(f, &f->name_changes[i]);
+        struct name_change *c = &f->name_changes[i];
+        if (c->leftover) keep_leftover(f, c);
+        if (c->durable)
+            free_name_change(f, c);
         else
-            f->name_changes[left++] = f->name_changes[i];
+            f->name_changes[left++] = *c;
     }
     f->name_changes_count = left;
-}
-
-void names_complete_sync(struct filesystem *f, struct node *n, uint64_t end) {
-    pthread_mutex_lock(&f->names);
-    if (!n || !f->settings.folder_sync)
-        mark_in_order(f, n, end);
-    else if (n->folder)
-        mark_folder(f, n, end);
-    drop_durable_changes(f);
-    pthread_mutex_unlock(&f->names);
 }
 
 void names_discard_log(struct filesystem *f) {
@@ -215,31 +201,54 @@ void names_discard_log(struct filesystem *f) {
     f->name_changes_count = 0;
 }
 
-static int undo_name_change(struct filesystem *f, struct name_change *c) {
-    switch (c->kind) {
-    case NAME_CREATE: /* a folder goes to the trash, because it may have durable entries */
-        if (!c->child->folder) return unlinkat(c->folder->fd, c->name, 0) ? errno : 0;
-        return renameat(c->folder->fd, c->name, f->trash, trash_path(++f->trash_next).text) ? errno : 0;
-    case NAME_REMOVE: return renameat(f->trash, trash_path(c->trash).text, c->folder->fd, c->name) ? errno : 0;
-    case NAME_EXCHANGE: return renameat2(c->folder->fd, c->name, c->to_folder->fd, c->to, RENAME_EXCHANGE) ? errno : 0;
-    case NAME_RENAME:
-        if (renameat(c->to_folder->fd, c->to, c->folder->fd, c->name)) return errno;
-        return c->trash && renameat(f->trash, trash_path(c->trash).text, c->to_folder->fd, c->to) ? errno : 0;
-    }
-    return 0;
+static ino_t number_at(const struct node *folder, const char *name) { /* returns 0 if there is no such entry */
+    struct stat st;
+    return fstatat(folder->fd, name, &st, AT_SYMLINK_NOFOLLOW) ? 0 : st.st_ino;
 }
 
-int names_power_loss(struct filesystem *f, struct disk_crash fate) {
+/* Moves a file to an entry, and returns 0 or an errno value. If the entry is taken or there is none, parks the file in
+ * the trash. */
+static int move_or_park(struct filesystem *f, struct node *n, int from, const char *name, const struct node *folder,
+                        const char *to) {
+    bool parks = !folder || number_at(folder, to);
+    n->parked_at = parks ? ++f->trash_next : 0;
+    int failed =
+        parks ? renameat(from, name, f->trash, trash_path(n->parked_at).text) : renameat(from, name, folder->fd, to);
+    return failed ? errno : 0;
+}
+
+/* A newer change may be durable, and have taken a name that a file had for a while (see partial_syncs.c). That file is
+ * parked until the undo of an older change gives it a name. A folder whose creation is undone is parked for good, since
+ * it may have durable entries. */
+static int undo_name_change(struct filesystem *f, const struct name_change *c) {
+    if (c->kind == NAME_EXCHANGE)
+        return renameat2(c->folder->fd, c->name, c->to_folder->fd, c->to, RENAME_EXCHANGE) ? errno : 0;
+
+    const struct node *folder = name_change_folder(c), *source = c->kind == NAME_RENAME ? c->folder : nullptr;
+    const char *name = name_change_name(c);
     int error = 0;
-    size_t kept = 0;
-    while (kept < f->name_changes_count && prng_below(&f->prng, PPM) < fate.keep_ppm) kept++;
-    for (size_t i = f->name_changes_count; i-- > kept && !error;) {
-        struct name_change *c = &f->name_changes[i];
-        error = undo_name_change(f, c);
-        if (error || !c->trash) continue;
-        adjust_trashed_count(f, c->kind == NAME_RENAME ? c->replaced : c->child, -1);
-        c->trash = 0; /* the undo moved the file out of the trash */
+    if (c->kind != NAME_REMOVE && number_at(folder, name) == c->child->number)
+        error = move_or_park(f, c->child, folder->fd, name, source, c->name);
+    else if (source && c->child->parked_at)
+        error = move_or_park(f, c->child, f->trash, trash_path(c->child->parked_at).text, source, c->name);
+    if (error || !c->trash) return error;
+    return move_or_park(f, name_change_removes(c), f->trash, trash_path(c->trash).text, folder, name);
+}
+
+/* A change is not durable because of what became of the last sync that should have saved it. */
+static void note_reason(const struct name_change *c) {
+    for (size_t i = 0; i < 4; i++) {
+        const struct node *n = c->nodes[i];
+        if (n && c->sequence < n->last_sync.sync.end)
+            c->child->name_reason = larger_of(c->child->name_reason, n->last_sync.reason);
     }
-    names_discard_log(f);
+}
+
+int names_undo_all(struct filesystem *f) {
+    int error = 0;
+    for (size_t i = f->name_changes_count; i-- > 0 && !error;) {
+        note_reason(&f->name_changes[i]);
+        error = undo_name_change(f, &f->name_changes[i]);
+    }
     return error;
 }

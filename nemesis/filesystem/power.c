@@ -131,46 +131,115 @@ static void free_listing(struct listing *l) {
     free(l->entries);
 }
 
-/* Rolls back the data at one path, which leads to `before` and `after` the rollback of names. One may be NULL. */
-static int roll_back_path(struct filesystem *f, const struct entry *before, const struct entry *after,
-                          struct disk_crash fate) {
+static const struct entry *find_path(const struct listing *l, const char *path) {
+    struct entry key = {(char *)(uintptr_t)path};
+    return l->count ? bsearch(&key, l->entries, l->count, sizeof key, compare_entries) : nullptr;
+}
+
+/* Returns a name that the file has in `other`, and does not have in `own`; or NULL. */
+static char *find_other_name(const struct entry *e, const struct listing *own, const struct listing *other) {
+    for (size_t i = 0; i < other->count; i++) {
+        if (other->entries[i].number != e->number) continue;
+        const struct entry *same = find_path(own, other->entries[i].path);
+        if (!same || same->number != e->number) return xstrdup(other->entries[i].path);
+    }
+    return nullptr;
+}
+
+/* The paths that begin with this one follow it in the listing. */
+static bool was_synced(struct filesystem *f, const struct listing *l, const struct entry *e) {
+    size_t size = strlen(e->path);
+    bool found = false;
+    for (const struct entry *in = e; !found && in < l->entries + l->count && strncmp(in->path, e->path, size) == 0;
+         in++) {
+        struct node *n = in == e || in->path[size] == '/' ? node_hold_by_number(f, in->number) : nullptr;
+        found = n && n->was_synced;
+        node_drop(f, n);
+    }
+    return found;
+}
+
+/* The entry of `own` is not in `other`, or is another file there. */
+static void explain_name(struct filesystem *f, const struct entry *e, const struct listing *own,
+                         const struct listing *other, struct file_loss *loss) {
+    const char *slash = strrchr(e->path, '/');
+    char *folder = slash ? xformat("%.*s", (int)(slash - e->path), e->path) : nullptr;
+    loss->follows_folder = folder && !find_path(other, folder);
+    free(folder);
+    loss->other_path = find_other_name(e, own, other);
+    struct node *n = node_hold_by_number(f, e->number);
+    if (n) loss->name_reason = n->name_reason;
+    node_drop(f, n);
+}
+
+struct listings {
+    struct listing before, after; /* the rollback of names */
+};
+
+/* Rolls back the data at one path, which has the entries `before` and `after`. One may be NULL. */
+static int roll_back_path(struct filesystem *f, const struct listings *l, const struct entry *before,
+                          const struct entry *after) {
     struct file_loss loss = {.size_before = before ? before->size : 0, .size_after = after ? after->size : 0};
     loss.name = !after                            ? FILE_GONE
                 : !before                         ? FILE_BACK
                 : before->number != after->number ? FILE_REPLACED
                                                   : FILE_STAYED;
     struct node *n = after ? node_hold_by_number(f, after->number) : nullptr;
-    int error = n ? data_power_loss(f, n, fate, &loss) : 0;
+    int error = n ? data_power_loss(f, n, &loss) : 0;
     node_drop(f, n);
     if (loss.name == FILE_STAYED && !loss.writes_lost && !loss.writes_torn && loss.size_before == loss.size_after)
         return error;
+
+    if (!before) explain_name(f, after, &l->after, &l->before, &loss);
+    if (before && loss.name != FILE_STAYED) explain_name(f, before, &l->before, &l->after, &loss);
+    loss.was_synced = !after && !loss.other_path && was_synced(f, &l->before, before);
     loss.path = xstrdup(after ? after->path : before->path);
     ARRAY_ROOM(f->losses, f->losses_count, f->losses_capacity);
     f->losses[f->losses_count++] = loss;
     return error;
 }
 
-static int roll_back(struct filesystem *f, struct disk_crash fate) {
-    struct listing before = {}, after = {};
-    int error = list_files(f, &before);
-    if (!error) error = names_power_loss(f, fate);
-    if (!error) error = list_files(f, &after);
-    for (size_t b = 0, a = 0; !error && (b < before.count || a < after.count);) {
-        int order = b == before.count  ? 1
-                    : a == after.count ? -1
-                                       : compare_entries(&before.entries[b], &after.entries[a]);
-        error = roll_back_path(f, order <= 0 ? &before.entries[b] : nullptr, order >= 0 ? &after.entries[a] : nullptr,
-                               fate);
+/* Decides what survives by chance. The journal survives at least as far as the surviving data needs it. */
+static void draw_fates(struct filesystem *f, const struct listing *files, struct disk_crash chances) {
+    chances = draw_shared_fate(&f->prng, chances);
+    uint64_t end = journal_draw_early_commit(f, chances);
+    for (size_t i = 0; i < files->count; i++) {
+        struct node *n = node_hold_by_number(f, files->entries[i].number);
+        if (n) end = larger_of(end, data_draw_fates(f, n, chances));
+        node_drop(f, n);
+    }
+    for (size_t i = 0; i < f->name_changes_count; i++) {
+        const struct name_change *c = &f->name_changes[i];
+        if (c->trash) end = larger_of(end, data_draw_fates(f, name_change_removes(c), chances));
+    }
+    journal_commit_early(f, end);
+}
+
+static int roll_back(struct filesystem *f, struct disk_crash chances) {
+    struct listings l = {};
+    int error = list_files(f, &l.before);
+    if (!error) draw_fates(f, &l.before, chances);
+    if (!error) error = names_undo_all(f);
+    if (!error) error = list_files(f, &l.after);
+    for (size_t b = 0, a = 0; !error && (b < l.before.count || a < l.after.count);) {
+        int order = b == l.before.count  ? 1
+                    : a == l.after.count ? -1
+                                         : compare_entries(&l.before.entries[b], &l.after.entries[a]);
+        error = roll_back_path(f, &l, order <= 0 ? &l.before.entries[b] : nullptr,
+                               order >= 0 ? &l.after.entries[a] : nullptr);
         b += order <= 0;
         a += order >= 0;
     }
-    free_listing(&before);
-    free_listing(&after);
+    free_listing(&l.before);
+    free_listing(&l.after);
     return error;
 }
 
 void losses_clear(struct filesystem *f) {
-    while (f->losses_count) free(f->losses[--f->losses_count].path);
+    for (; f->losses_count; f->losses_count--) {
+        free(f->losses[f->losses_count - 1].path);
+        free(f->losses[f->losses_count - 1].other_path);
+    }
 }
 
 const struct file_loss *filesystem_losses(const struct filesystem *f, size_t *count) {
@@ -179,6 +248,7 @@ const struct file_loss *filesystem_losses(const struct filesystem *f, size_t *co
 }
 
 void filesystem_power_off(struct filesystem *f) {
+    journal_run_timers(f);
     pthread_mutex_lock(&f->state);
     f->stopping = true;
     pthread_cond_broadcast(&f->woken);
@@ -197,6 +267,7 @@ static void forget_state(struct filesystem *f) {
     names_discard_log(f);
     nodes_free(f);
     folder_empty(f->trash_path);
+    journal_reset(f);
 }
 
 int filesystem_power_loss(struct filesystem *f, struct disk_crash fate, struct error *e) {

@@ -236,6 +236,7 @@ static void on_statfs(fuse_req_t request, fuse_ino_t number) {
 static int open_node(struct filesystem *f, struct node *n, struct fuse_file_info *file) {
     pthread_mutex_lock(&n->lock);
     int error = node_open_data(n);
+    n->rewritten_until_ns = 0;
     pthread_mutex_unlock(&n->lock);
     if (error) return error;
     pthread_mutex_lock(&f->table);
@@ -401,7 +402,7 @@ static void on_fsync(fuse_req_t request, fuse_ino_t number, int data_only, struc
     uint64_t start_ns = monotonic_ns();
     struct disk_sync s;
     int error = 0;
-    if (!sync_begin_file(f, n, caller_of(request), &s)) {
+    if (!sync_begin_file(f, n, caller_of(request), data_only, &s)) {
         error = sync_backing(f, n);
         if (!error && !f->settings.simulated && !wait_for(request, n, start_ns, s.duration_ns, sync_delay_of))
             error = EIO;

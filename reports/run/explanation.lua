@@ -143,6 +143,19 @@ local function summary(x)
     is_positive(x.likely) and likely or "the start", certain, visible)
 end
 
+-- Says on which file systems the failure happens. Returns nil if no power loss has changed a file.
+function explanation.filesystems(x)
+  if not x.filesystems then return nil end
+  local failing, others = {}, {}
+  for _, tried in ipairs(x.filesystems) do
+    local passing = tried.runs > 0 and ("in %s on %s"):format(text.plural(tried.runs, "run"), tried.name)
+    table.insert(tried.fails and failing or others, tried.fails and tried.name or passing or "on " .. tried.name .. " (not tried)")
+  end
+  if failing[1] == "folder_sync" then table.remove(failing, 1) end
+  local first = failing[1] and ("It happens on %s."):format(text.list(failing)) or "It was seen only with folder_sync."
+  return others[1] and ("%s It did not happen %s."):format(first, table.concat(others, ", or ")) or first
+end
+
 local function selection(x)
   return x.recorded_from and
     ("These are the closest causes%s, not all steps. The bug may come before its first symptom."):format(
@@ -248,6 +261,7 @@ function explanation.as_text(x)
   local function say(format, ...) table.insert(lines, format:format(...) .. "\n") end
   local has_steps = not x.contrast or x.recorded_from
   say("%s\n\n%s", x.why, summary(x))
+  if x.filesystems then say("%s", explanation.filesystems(x)) end
   if x.states then say("\n%s:\n%s", STATES_TITLE, x.states) end
   if has_steps then print_steps(x, say) end
   if has_steps and x.contrast then say "" end
@@ -304,6 +318,7 @@ function explanation.as_brief_text(x)
   local function say(format, ...) table.insert(lines, text.wrap(format:format(...)) .. "\n") end
   if not x.traffic then say("%s", x.why) end
   say("%s", summary(x))
+  if x.filesystems then say("%s", explanation.filesystems(x)) end
   if x.states then table.insert(lines, ("\n%s:\n%s"):format(STATES_TITLE, x.states)) end
   local steps, others = main_steps(x)
   if steps ~= "" then table.insert(lines, "\n" .. steps) end
@@ -390,7 +405,8 @@ local function content(x)
     return { html.span { id = "line" .. trace.first_line + i - 1, line }, "\n" }
   end)
   return {
-    html.p(summary(x)), x.states and { html.h3(STATES_TITLE), html.pre(x.states) },
+    html.p(summary(x)), x.filesystems and html.p(explanation.filesystems(x)),
+    x.states and { html.h3(STATES_TITLE), html.pre(x.states) },
     x.contrast and contrast(x), #steps > 0 and story(x, steps),
     #lines > 0 and { html.h3 { "The trace up to the failure", html.small { " from line ", trace.first_line, "; ",
       html.code "harrow replay", " writes all of it to trace.txt" } }, html.pre { class = "trace", lines } },

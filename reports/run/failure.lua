@@ -87,6 +87,8 @@ function failure.facts(data)
   elseif data.run then -- a file need not record its faults
     add("faults at that time", "none", "and none before")
   end
+  local losses = story.losses(data, data.culprit)
+  if losses[1] then add("lost from disks", html.value(losses[1]), html.value(table.concat(losses, " ", 2))) end
   return facts
 end
 

@@ -1,4 +1,4 @@
--- Tells a violation in a title and at most three sentences: what happened, when, and under which fault.
+-- Tells a violation in a title and a few sentences: what happened, when, under which fault, and after which loss of files.
 local list = require "reports.list"
 local text = require "reports.text"
 local common = require "reports.run.common"
@@ -6,6 +6,8 @@ local outage = require "reports.run.outage"
 local scene = require "reports.run.scene"
 
 local FAULTS_MAX = 2 -- in a sentence
+local LOSSES_MAX = 2
+local LOSS_RANKS = { damage = 1, name = 2, data = 3 } -- a file that only follows its directory is not worth a sentence
 
 local story = {}
 
@@ -41,6 +43,41 @@ local function circumstances(data)
   return when .. (earlier[1] and ", after the fault " .. describe(earlier[#earlier]) or ", before any fault") .. "."
 end
 
+-- Returns what each node lost in its last power loss before the failure. Of a check that blames nodes, it has only these.
+local function losses_before(data, check)
+  local all, last = common.samples(data, "loss"), {}
+  for _, loss in ipairs(all) do
+    if not check.has_time or loss.time <= data.failure.stop then last[loss.node] = loss.time end
+  end
+  all = list.filter(all, function(loss) return loss.time == last[loss.node] end)
+  local of_blamed = list.filter(all, function(loss) return list.has(check.nodes, loss.node) end)
+  return of_blamed[1] and of_blamed or all
+end
+
+-- Names the most telling of those losses: synced data first, then names, then unsynced data. Otherwise, the latest.
+function story.losses(data, check)
+  local all, shown = losses_before(data, check), {}
+  for i, loss in ipairs(all) do
+    local rank = LOSS_RANKS[loss.value.change or "data"]
+    if rank then table.insert(shown, { loss = loss, rank = loss.value.was_synced and 0 or rank, index = i }) end
+  end
+  table.sort(shown, function(a, b)
+    if a.rank ~= b.rank then return a.rank < b.rank end
+    if a.loss.time ~= b.loss.time then return a.loss.time > b.loss.time end
+    return a.index < b.index
+  end)
+
+  local lines = list.map(list.slice(shown, 1, LOSSES_MAX), function(item)
+    local loss, model = item.loss, item.loss.value.filesystem
+    return ("After the power loss of %s at %s%s, %s %s."):format(common.node(loss.node), common.moment(loss.time),
+      model and (model == "folder_sync" and " with " or " on ") .. model or "", loss.value.file, loss.value.what)
+  end)
+  if #all > #lines then
+    table.insert(lines, ("%s changed, too."):format(text.plural(#all - #lines, "more file")))
+  end
+  return lines
+end
+
 -- Whether `recovers` found that the same outage never ended.
 local function is_endless(data, o)
   return list.find(data.checks, function(check)
@@ -61,7 +98,8 @@ function story.texts(data)
     local from, to = check.detail:find(data.bare_diagnosis, 1, true)
     reason = from and check.detail:sub(1, from - 1) .. (d.misses or d.onset) .. check.detail:sub(to + 1) or ""
   end
-  return { story.title(check), reason, text.lines { first or false, o and outage.main_error(o) or false } }
+  return { story.title(check), reason,
+    text.lines { first or false, o and outage.main_error(o) or false, table.unpack(story.losses(data, check)) } }
 end
 
 return story

@@ -53,6 +53,10 @@ void report_explanation_text(const json_t *explanation, bool whole, struct buffe
     rendered_print(whole ? "run.explanation.as_text" : "run.explanation.as_brief_text", explanation, out);
 }
 
+void report_filesystems_text(const json_t *result, struct buffer *out) {
+    rendered_print("run.explanation.filesystems", result, out);
+}
+
 char *report_outages_text(const struct report_input *in) {
     json_t *data = outages_json(in);
     if (!data) return nullptr;

@@ -337,8 +337,9 @@ struct mutant {
     const void *rules;         /* the protocol's rules with one of them broken; NULL: the correct ones */
     uint32_t unbarriered_mask; /* message kinds that are sent without waiting for the disk (bit per kind) */
     const struct kv_rules *kv_rules;
-    const char *settings;  /* those of the protocol with which alone the bug exists, such as "disk=none"; may be NULL */
-    bool trusts_one_reply; /* a bug of the clients; see tolerates_byzantine */
+    const char *settings; /* those of the protocol with which alone the bug exists, such as "disk=none"; may be NULL */
+    bool needs_folder_sync; /* no real file system shows it, so its hunt needs --set folder_sync=true */
+    bool trusts_one_reply;  /* a bug of the clients; see tolerates_byzantine */
 };
 
 struct protocol_value {

@@ -302,7 +302,6 @@ return {
 --|
 --| Besides the [known bugs](targets.md#known-bugs-of-real-systems), a hunt may report these failures:
 --|
---| - A final read returns an old value after power losses. This is the known bug #7564. The write is lost, so it is not
---|   just a stale read.
+--| - A write is lost after power losses. This is the known bug #7564.
 --| - On 2.15.1, healthy replicas hold different messages under the same sequence number after power losses. The cause
 --|   is unconfirmed.

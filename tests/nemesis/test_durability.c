@@ -45,11 +45,11 @@ static void a_sync_covers_only_what_was_written_before_it_began(void **state) {
     setup(&p);
     ok(&p, "echo 1 >a; echo 1 >b");
     struct disk_sync all = filesystem_begin_sync(p.f), one = {.to = UINT64_MAX};
-    ok(&p, "echo 2 >>a; echo 2 >>b; touch c");
+    ok(&p, "echo 2 >>a; echo 2 >>b");
     filesystem_capture_sync(p.f, &one);
     ok(&p, "sync b");
     filesystem_capture_sync(p.f, nullptr);
-    ok(&p, "echo 3 >>b");
+    ok(&p, "echo 3 >>b; touch c");
     assert_int_equal(filesystem_end_sync(p.f, &all), 0);
     assert_int_equal(filesystem_end_sync(p.f, &one), 0);
     power_loss(&p, all_lost);
@@ -194,24 +194,25 @@ static void with_folder_sync_a_name_needs_a_sync_of_its_own_folder(void **state)
 }
 
 /* Names become durable out of order here, and each of the others must still be possible to undo. */
-static void with_folder_sync_a_power_loss_undoes_any_sequence_of_name_changes(void **state) {
+static void undo_drawn_name_changes(struct filesystem_settings settings) {
     static const char *const paths[] = {"a", "b", "a/a", "a/b", "b/a", "b/b", "a/a/a", "b/a/b", "."};
     struct place p;
     struct prng steps;
     setup(&p);
-    filesystem_configure(p.f, (struct filesystem_settings){.folder_sync = true});
-    prng_seed(&steps, 1, 0);
+    filesystem_configure(p.f, settings);
+    prng_seed(&steps, first_seed(), 0);
     size_t changed = 0, count;
-    for (int round = 0; round < 60; round++, changed += count) {
+    for (uint32_t round = 0; round < rounds(1200); round++, changed += count) {
         int top = open_in(&p, ".", O_RDONLY);
         for (int i = 0; i < 100; i++) {
             const char *a = paths[prng_below(&steps, 9)], *b = paths[prng_below(&steps, 9)];
-            uint64_t kind = prng_below(&steps, 8);
+            uint64_t kind = prng_below(&steps, 9);
             if (kind < 2) mkdirat(top, a, 0755);
             if (kind == 2) mknodat(top, a, S_IFREG | 0644, 0);
             if (kind == 3 && unlinkat(top, a, 0)) unlinkat(top, a, AT_REMOVEDIR);
             if (kind == 4 || kind == 5) renameat2(top, a, top, b, i % 4 ? 0 : RENAME_EXCHANGE);
-            int fd = kind > 5 ? openat(top, a, O_RDONLY) : -1;
+            if (kind == 6) linkat(top, a, top, b, 0);
+            int fd = kind > 6 ? openat(top, a, O_RDONLY) : -1;
             if (fd >= 0) assert_int_equal(fsync(fd) || close(fd), 0);
         }
         close(top);
@@ -219,6 +220,108 @@ static void with_folder_sync_a_power_loss_undoes_any_sequence_of_name_changes(vo
         filesystem_losses(p.f, &count);
     }
     assert_true(changed > 0);
+    teardown(&p);
+}
+
+static void a_power_loss_undoes_any_sequence_of_name_changes(void **state) {
+    undo_drawn_name_changes((struct filesystem_settings){.folder_sync = true});
+    undo_drawn_name_changes((struct filesystem_settings){.type = FILESYSTEM_BTRFS});
+}
+
+/* Returns the text for the first file that the last power loss changed. */
+static const char *first_loss_text(const struct place *p) {
+    static char text[256];
+    size_t count;
+    const struct file_loss *l = filesystem_losses(p->f, &count);
+    assert_true(count > 0);
+    json_t *o = file_loss_json(p->f, l);
+    snprintf(text, sizeof text, "%s %s", json_text_at(o, "file"), json_text_at(o, "what"));
+    json_decref(o);
+    return text;
+}
+
+static void a_loss_says_what_was_lost_and_why(void **state) {
+    static const struct {
+        struct disk_condition condition;
+        const char *command, *text;
+    } cases[] = {
+        {{},
+         "echo 2 >t; sync t; mv t a",
+         "a is the earlier file again: the rename from t was lost, because its directory was not synced"},
+        {{}, "mv a z", "a is back: the rename to z was lost, because its directory was not synced"},
+        {{}, "echo 2 >>a", "a lost 1 write, because the file was not synced; it now has 2 bytes instead of 4"},
+        {{},
+         "echo 2 >>a; sync .",
+         "a lost 1 write, because the file was not synced; it now has zeros in place of data"},
+        {{}, ": >a", "a lost a change of its length, because the file was not synced; it now has 2 bytes instead of 0"},
+        {{.sync_lie_ppm = PPM}, "rm a; sync .", "a is back, because the disk had lied about a sync"},
+        {{.sync_error_ppm = PPM}, "touch z; ! sync .", "z is gone, because a sync had failed"},
+    };
+    struct place p;
+    setup(&p);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        filesystem_condition(p.f, &(struct disk_condition){});
+        ok(&p, "rm -f ./*; echo 1 >a");
+        sync_disk(&p);
+        filesystem_condition(p.f, &cases[i].condition);
+        ok(&p, cases[i].command);
+        power_loss(&p, all_lost);
+        assert_string_equal(first_loss_text(&p), cases[i].text);
+    }
+
+    filesystem_condition(p.f, &(struct disk_condition){});
+    ok(&p, "printf 3 | dd of=a conv=notrunc");
+    filesystem_capture_sync(p.f, &(struct disk_sync){.to = UINT64_MAX});
+    ok(&p, "sync a");
+    filesystem_capture_sync(p.f, nullptr);
+    power_loss(&p, all_lost);
+    assert_string_equal(first_loss_text(&p), "a lost 1 write, because the sync had not ended");
+    teardown(&p);
+}
+
+/* Independent draws would lose all 20 pages once in a million times. */
+static void many_writes_are_often_all_lost_and_each_survives_as_keep_says(void **state) {
+    enum { PAGES = 20, ROUNDS = 300 };
+    struct place p;
+    setup(&p);
+    int all_gone = 0, kept = 0;
+    int fd = open_in(&p, "a", O_RDWR | O_CREAT);
+    for (int round = 0; round < ROUNDS; round++) {
+        for (int i = 0; i < 2 * PAGES; i++) {
+            assert_int_equal(pwrite(fd, i < PAGES ? "o" : "n", 1, i % PAGES * 4096), 1);
+            if (i == PAGES - 1) assert_int_equal(fsync(fd), 0);
+        }
+        close(fd);
+        power_loss(&p, (struct disk_crash){300000, 0});
+        char *data = slurp(p.back, "a", nullptr);
+        int before = kept;
+        for (int i = 0; i < PAGES; i++) kept += data[i * 4096] == 'n';
+        all_gone += kept == before;
+        free(data);
+        fd = open_in(&p, "a", O_RDWR);
+    }
+    close(fd);
+    assert_in_range(all_gone, ROUNDS / 4, ROUNDS / 2);
+    assert_in_range(kept, PAGES * ROUNDS * 24 / 100, PAGES * ROUNDS * 36 / 100);
+    teardown(&p);
+}
+
+static void appends_survive_in_order_and_tear_at_a_page_on_xfs(void **state) {
+    struct place p;
+    setup(&p);
+    filesystem_configure(p.f, (struct filesystem_settings){.type = FILESYSTEM_XFS});
+    int torn = 0;
+    for (int round = 0; round < 40; round++) {
+        ok(&p, "rm -f a; touch a; sync a; for i in 1 2 3; do printf %3000s >>a; done");
+        power_loss(&p, (struct disk_crash){300000, 300000});
+        size_t size;
+        char *data = slurp(p.back, "a", &size);
+        assert_int_equal(strlen(data), size);
+        assert_true(size % 3000 == 0 || size % 4096 == 0);
+        torn += size % 3000 != 0;
+        free(data);
+    }
+    assert_true(torn > 0);
     teardown(&p);
 }
 
@@ -513,7 +616,10 @@ int main(void) {
         cmocka_unit_test(it_does_not_matter_when_linux_writes_mapped_pages),
         cmocka_unit_test(writeback_makes_old_changes_durable),
         cmocka_unit_test(with_folder_sync_a_name_needs_a_sync_of_its_own_folder),
-        cmocka_unit_test(with_folder_sync_a_power_loss_undoes_any_sequence_of_name_changes),
+        cmocka_unit_test(a_power_loss_undoes_any_sequence_of_name_changes),
+        cmocka_unit_test(a_loss_says_what_was_lost_and_why),
+        cmocka_unit_test(many_writes_are_often_all_lost_and_each_survives_as_keep_says),
+        cmocka_unit_test(appends_survive_in_order_and_tear_at_a_page_on_xfs),
         cmocka_unit_test(a_file_without_a_name_can_be_locked_and_linked),
         cmocka_unit_test(after_a_power_loss_each_sector_is_as_it_once_was),
         cmocka_unit_test(a_write_does_not_survive_without_an_older_mapped_write_to_its_sector),

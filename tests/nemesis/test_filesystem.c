@@ -123,7 +123,7 @@ static void damage_changes_one_byte_for_good(void **state) {
 static void a_power_loss_loses_unsynced_data(void **state) {
     struct place p;
     setup(&p);
-    ok(&p, "printf old >f; sync f; printf newer >f; printf x >never; sync .; printf y >after");
+    ok(&p, "printf old >f; sync f; printf x >never; sync .; printf newer >f; printf y >after");
     assert_true(filesystem_unsynced(p.f) > 0);
     power_loss(&p, all_lost);
     assert_int_equal(filesystem_unsynced(p.f), 0);
@@ -286,12 +286,14 @@ static void assert_same_file(struct models *m, const char *name) {
     free(mounted);
 }
 
-/* Only the first file's name changes, so that the order of name changes cannot matter (see the next test). */
+/* The simulator's disk has no journal, like the mount with folder_sync. But its sync of a file also saves the name, so
+ * the one file whose name changes is synced together with the folder. */
 static void both_disk_models_keep_the_same_data_after_a_power_loss(void **state) {
     static const char *const files[] = {"transient", "a", "b"};
     struct models m;
     struct prng p;
     models_open(&m);
+    filesystem_configure(m.mount.f, (struct filesystem_settings){.folder_sync = true});
     prng_seed(&p, 1, 1);
     for (size_t i = 1; i < 3; i++) models_apply(&m, OP_CREATE, files[i], &p);
     models_apply(&m, OP_SYNC_FOLDER, files[1], &p);
@@ -301,7 +303,9 @@ static void both_disk_models_keep_the_same_data_after_a_power_loss(void **state)
         filesystem_condition(m.mount.f, &condition);
         for (int i = 0; i < 25; i++) {
             enum operation op = (enum operation)prng_below(&p, OPERATIONS);
-            models_apply(&m, op, files[op == OP_REMOVE ? 0 : prng_below(&p, 3)], &p);
+            const char *name = files[op == OP_REMOVE ? 0 : prng_below(&p, 3)];
+            models_apply(&m, op, name, &p);
+            if (op == OP_SYNC && name == files[0]) models_apply(&m, OP_SYNC_FOLDER, name, &p);
         }
         for (size_t i = 0; i < 3; i++) assert_same_file(&m, files[i]);
         models_lose_power(&m, round % 3 ? all_lost : all_kept);
@@ -369,12 +373,12 @@ static void an_older_write_may_go_and_a_newer_one_stay(void **state) {
     setup(&p);
     bool seen = false;
     for (int round = 0; round < 1000 && !seen; round++) {
-        ok(&p, "printf %514s >f; sync f; printf aaaa | dd of=f conv=notrunc; "
-               "printf cc | dd of=f bs=512 seek=1 conv=notrunc");
+        ok(&p, "printf %4098s >f; sync f; printf aaaa | dd of=f conv=notrunc; "
+               "printf cc | dd of=f bs=4096 seek=1 conv=notrunc");
         power_loss(&p, (struct disk_crash){500000, 0});
         char *data = slurp(p.back, "f", nullptr);
-        assert_int_equal(strlen(data), 514);
-        seen = data[0] == ' ' && strcmp(data + 512, "cc") == 0;
+        assert_int_equal(strlen(data), 4098);
+        seen = data[0] == ' ' && strcmp(data + 4096, "cc") == 0;
         free(data);
     }
     assert_true(seen);
@@ -420,14 +424,14 @@ static void a_failed_sync_loses_for_good(void **state) {
     setup(&p);
     int lost = 0, kept = 0;
     for (int round = 0; round < 24; round++) {
-        ok(&p, "printf %-512s old >f; sync f"); /* a later write to the same sector would store it again */
+        ok(&p, "printf %-4096s old >f; sync f"); /* a later write to the same page would store it again */
         filesystem_condition(p.f, &(struct disk_condition){.sync_error_ppm = 1000000});
         assert_int_not_equal(shell(&p, "printf new | dd of=f conv=fsync,notrunc"), 0);
         filesystem_condition(p.f, &(struct disk_condition){});
         ok(&p, "printf '!' >>f; sync f");
         power_loss(&p, all_kept);
         char *data = slurp(p.back, "f", nullptr);
-        assert_string_equal(data + 512, "!");
+        assert_string_equal(data + 4096, "!");
         lost += strncmp(data, "old", 3) == 0;
         kept += strncmp(data, "new", 3) == 0;
         free(data);

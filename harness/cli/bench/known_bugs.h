@@ -3,7 +3,7 @@
 
 #include "harness/search/search.h"
 
-#define BUG_CAUSES_MAX 4
+#define BUG_CAUSES_MAX 5
 
 struct failed_run {
     const struct check_result *check; /* that decided the verdict */

@@ -87,7 +87,8 @@ static int64_t execute_request(struct thread *t, const struct iocb *r, int copy)
     uint64_t args[6] = {r->aio_fildes,           r->aio_buf, r->aio_nbytes,
                         (uint64_t)r->aio_offset, 0,          (uint32_t)r->aio_rw_flags};
     uint16_t op = r->aio_lio_opcode;
-    if (op == IOCB_CMD_FSYNC || op == IOCB_CMD_FDSYNC) return file_execute_as(t, copy, CALL_fsync, args);
+    if (op == IOCB_CMD_FSYNC) return file_execute_as(t, copy, CALL_fsync, args);
+    if (op == IOCB_CMD_FDSYNC) return file_execute_as(t, copy, CALL_fdatasync, args);
     if (op == IOCB_CMD_PREAD || op == IOCB_CMD_PWRITE) { /* one buffer becomes a vector */
         memory_write(t, SCRATCH_PAGE, &args[1], 2 * sizeof *args);
         args[1] = SCRATCH_PAGE;

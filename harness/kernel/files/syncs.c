@@ -130,9 +130,10 @@ static bool write_syncs(int copy, enum syscall_number call, uint64_t flags) {
 }
 
 int64_t file_execute_as(struct thread *t, int copy, enum syscall_number call, const uint64_t args[6]) {
-    if (call != CALL_fsync && !write_syncs(copy, call, args[5])) return syscall_execute_as(t, call, args);
+    bool only_syncs = call == CALL_fsync || call == CALL_fdatasync;
+    if (!only_syncs && !write_syncs(copy, call, args[5])) return syscall_execute_as(t, call, args);
     int64_t result = execute_sync(t, call, args, 0, UINT64_MAX); /* the disk knows the range of a write */
-    if (call == CALL_fsync ? result == 0 : result > 0) wait_for_disk(t, result);
+    if (only_syncs ? result == 0 : result > 0) wait_for_disk(t, result);
     return result;
 }
 
@@ -146,7 +147,7 @@ void handle_fsync(struct thread *t) {
     if (!disk_of(t) && is_open_file(descriptor_copy(t, t->args[0])))
         sync_disk(t, false);
     else
-        file_execute_as(t, -1, CALL_fsync, (const uint64_t[6]){t->args[0]});
+        file_execute_as(t, -1, t->call, (const uint64_t[6]){t->args[0]});
 }
 
 static bool add_alignment(struct thread *t, uint64_t at, uint64_t size, void *bits) {

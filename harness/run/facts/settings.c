@@ -79,6 +79,7 @@ static const char *why_not_applied(const struct runner *r, enum setting_id id,
         if (!s->leader_nodes || t->transfers) return nullptr;
         if (t->third_party) return "the target file has no transfer";
         return has_peers(r->history) ? "the protocol has no leader" : "the protocol cannot transfer leadership";
+    case SETTING_FILESYSTEM: return w->folder_sync ? "folder_sync replaces it" : why_out_of_scope(r, SCOPE_FUSE);
     case SETTING_SYNC: return r->world->real_time ? why_out_of_scope(r, SCOPE_FUSE) : nullptr;
     case SETTING_ELECTION_TIMEOUT: return why_timeout_changed(r, w->election_timeout_ns, changed->election_timeout);
     case SETTING_HEARTBEAT: return why_timeout_changed(r, w->heartbeat_ns, changed->heartbeat);

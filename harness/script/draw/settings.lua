@@ -69,6 +69,13 @@ function settings.client(d, run, patience)
   return ("%s, try_timeout = %g"):format(fields, param("try_timeout", math.min(timeout, unit * patience)))
 end
 
+-- A hunt does only what a real file system does, unless --set asks for `folder_sync`.
+local function filesystem()
+  local drawn = field("filesystem", pick('"ext4"', '"ext4"', '"xfs"', '"btrfs"'))
+  local is_strict = param("folder_sync", false)
+  return is_strict and "folder_sync = true" or "filesystem = " .. drawn
+end
+
 local function bundled_process(d, run, tags)
   local message_bytes = param("message_bytes", not run.load.bulky and pick(512, 2048, 16384, 0) or 0) -- 0: the default
   return ([[
@@ -80,7 +87,7 @@ local function bundled_process(d, run, tags)
     param("snapshot_bytes", pick(64, 1024, 1 << 20, 1 << 20)),
     field("sync", pick("{ 0.0002, 0.002 }", "{ 0.002, 0.01 }")), param("clock_drift_ppm", 50000),
     message_bytes ~= 0 and ", message_bytes = " .. message_bytes or "",
-    tags.power and ", folder_sync = " .. field("folder_sync", chance(0.85)) or ""), 0
+    tags.power and ", " .. filesystem() or ""), 0
 end
 
 local function bundled_protocol(d, run)
@@ -103,12 +110,11 @@ local function bundled_protocol(d, run)
       and ", leader = " .. field("leader", random(cluster.nodes)) or ""), 0
 end
 
-local function third_party(d, run, tags)
+local function third_party(_, run, tags)
   -- Linux may write files back at any time, and does so after 30 seconds. That needs a longer run.
   local fields, writeback = {}, tags.power and pick(false, 3, 3, not run.size.dense and 30)
   if tags.power then
-    fields[1] = ("writeback = %s, folder_sync = %s"):format(field("writeback", writeback),
-      field("folder_sync", not d.avoid and chance(0.3)))
+    fields[1] = ("writeback = %s, %s"):format(field("writeback", writeback), filesystem())
   end
   if supports "preempt" then -- Go has races only with several processors, but they make a run slower
     local processors = tags.preempt and pick(2, 4, 4) or pick(1, 1, 1, 2)

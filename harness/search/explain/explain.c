@@ -102,6 +102,7 @@ static json_t *time_json(const struct point *p) {
  *|   it, a fault has the `role` of its nodes, `"leader"` or `"follower"`, and may have a `phrase` that names it by that
  *| @option lines object[] = absent -- the suspicious log lines, each with `time`, `node`, `program`, `text`, `failing`
  *|   and `passing`
+ *| @option filesystems object[] = absent -- for real processes: where the failure happens; see `filesystems-json`
  *| @option late_packets object = absent -- the late packets, listed under `links`
  *| @option version string -- the release of harrow */
 
@@ -163,6 +164,7 @@ json_t *explain_failure(const struct run_options *o, const struct run_result *r,
     /* Real processes are too slow for a curve. For a percentile, it would only show when enough had been slow. */
     if (!o->target->runs_in_process || is_statistical(&run_deciding_check(r)->diagnosis)) {
         json_t *x = build_explanation(o, r, h, 0, pool);
+        json_object_set_new(x, "filesystems", filesystems_try(o, r, jobs, pool.deadline_wall_ns));
         contrast_write(&fixed, r, h, seen, pool, x);
         return x;
     }

@@ -309,6 +309,7 @@ static void run_search_stages(struct search *s, bool shorten_only) {
  *| @option crashes integer -- the number of those runs in which harrow itself failed
  *| @option stopped_early boolean -- true if a limit or a signal ended the shrinking
  *| @option out_of_time boolean -- true if that limit was `--for`
+ *| @option filesystems object[] -- null, or where the failure happens; see `filesystems-json`
  *| @option undecided string -- a check that may stay unknown after the bug is fixed, or null
  *| @option version string -- the release of harrow */
 static void fill_shrink_result(const struct search *s, const struct run_options *o, struct shrunk *out) {

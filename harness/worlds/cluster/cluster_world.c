@@ -47,7 +47,8 @@ static void write_back(struct cluster *c) {
 static void configure_disks(struct cluster *c) {
     if (!c->host->has_disks && c->host->real_time && c->config.sync_given) world_note(&c->world, NOTE_REAL_SYNCS);
     if (!c->host->has_disks) return;
-    struct filesystem_settings s = {.folder_sync = c->config.folder_sync, .simulated = !c->host->real_time};
+    struct filesystem_settings s = {
+        .type = c->config.filesystem, .folder_sync = c->config.folder_sync, .simulated = !c->host->real_time};
     if (c->host->real_time && c->config.sync_given) {
         s.sync_min_ns = c->config.sync_min_ns;
         s.sync_max_ns = c->config.sync_max_ns;

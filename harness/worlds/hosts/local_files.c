@@ -20,13 +20,21 @@ static int make_data_folder(const struct host *h, uint8_t node, struct error *e)
     return failed ? -1 : 0;
 }
 
+static uint64_t read_clock(const void *host) {
+    const struct host *h = host;
+    return h->ops->now_ns(h);
+}
+
 int host_make_disk(struct host *h, uint8_t node, struct error *e) {
     const struct third_party_node *place = &h->layout.nodes[node];
     if (make_data_folder(h, node, e)) return -1;
     if (!*place->disk) return 0;
     h->has_disks = true;
-    h->node[node].filesystem = filesystem_mount(place->folder, place->disk, hash_mix(h->user.config->seed, node), e);
-    return h->node[node].filesystem ? 0 : -1;
+    h->node[node].filesystem = filesystem_mount(place->folder, place->disk,
+                                                hash_mix(h->user.config->seed, node) + h->user.config->disk_seed, e);
+    if (!h->node[node].filesystem) return -1;
+    filesystem_set_clock(h->node[node].filesystem, read_clock, h);
+    return 0;
 }
 
 static int erase_node(struct host *h, uint8_t node, struct error *e) {
@@ -38,22 +46,6 @@ static int erase_node(struct host *h, uint8_t node, struct error *e) {
     }
     if (make_data_folder(h, node, e)) return -1;
     return h->confinement[node] ? host_reboot(h, slot_of_pod(h->user.slots, node), false, e) : 0;
-}
-
-static json_t *describe_loss(const struct file_loss *l) {
-    static const char *const names[] = {[FILE_GONE] = "is gone, because its name was not synced",
-                                        [FILE_BACK] = "is back, because its removal or renaming was not synced",
-                                        [FILE_REPLACED] = "is the earlier file again, because its name was not synced"};
-    struct buffer text = {};
-    if (l->name != FILE_STAYED) buffer_printf(&text, "; %s", names[l->name]);
-    if (l->writes_lost) buffer_printf(&text, "; lost %lu write%s", l->writes_lost, plural(l->writes_lost));
-    if (l->writes_torn) buffer_printf(&text, "; has %lu torn write%s", l->writes_torn, plural(l->writes_torn));
-    if (l->name == FILE_STAYED && l->size_after != l->size_before)
-        buffer_printf(&text, "; has %lu byte%s instead of %lu", l->size_after, plural(l->size_after), l->size_before);
-    if (l->has_flipped_bit) buffer_printf(&text, "; has a flipped bit in byte %lu", l->flipped_at);
-    json_t *what = json_string((const char *)text.data + 2);
-    buffer_free(&text);
-    return what;
 }
 
 static int power_off(struct host *h, uint8_t node, bool runs) {
@@ -72,13 +64,8 @@ static int lose_power(struct host *h, uint8_t node, const struct disk_request *r
 
     size_t count;
     const struct file_loss *losses = filesystem_losses(f, &count);
-    for (size_t i = 0; i < count; i++) {
-        const struct file_loss *l = &losses[i];
-        struct error path = message_text(bytes_str(l->path));
-        json_t *o = json_pack("{s:o, s:o, s:I, s:I}", "file", json_text(path.text), "what", describe_loss(l),
-                              "writes_lost", (json_int_t)l->writes_lost, "writes_torn", (json_int_t)l->writes_torn);
-        world_sample_json(h->user.world, world_now_ns(h->user.world), SAMPLE_LOSS, node, o);
-    }
+    for (size_t i = 0; i < count; i++)
+        world_sample_json(h->user.world, world_now_ns(h->user.world), SAMPLE_LOSS, node, file_loss_json(f, &losses[i]));
     return host_reboot(h, slot_of_pod(h->user.slots, node), true, e) ? -1 : missed && r->node_runs;
 }
 

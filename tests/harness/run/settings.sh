@@ -35,6 +35,7 @@ cluster.reads|"log"|hash argv - -|--reads log
 cluster.leader|1|hash shared - -
 cluster.sync|0.1|seen seen seen seen|writes are slow
 cluster.writeback|30|- shared shared shared
+cluster.filesystem|"xfs"|- shared shared shared
 cluster.folder_sync|true|- shared shared shared
 cluster.processors|4|- - shared -
 cluster.topology|"line"|- above above above
@@ -163,7 +164,7 @@ check_place() { # its number
     [ "$world" = local ] || { try '' && plain=$out; }
     while IFS='|' read -r name value words pattern fields; do
         read -ra words <<<"$words"
-        if [[ "$name $world" =~ (sync|writeback)\ local ]] && lacks fuse >/dev/null; then words[$1]=-; fi
+        if [[ "$name $world" =~ (sync|writeback|filesystem)\ local ]] && lacks fuse >/dev/null; then words[$1]=-; fi
         case ${words[$1]} in
         -) check_not_applied "$name" "$value" ;;
         above) ;;

@@ -26,7 +26,9 @@ declare -A known_seeds=(
 every=${1:-1} bugs=0
 finds() { # scenario, bug
     [ $((bugs++ % every)) -eq 0 ] || return 0
-    run hunt "$1" --mutant "$2" --seeds "${known_seeds[$2]:-1}..$seeds" -j 1 --no-shrink --no-report
+    local strict=()
+    [ "$2" != store/data-folder-not-synced ] || strict=(--set folder_sync=true)
+    run hunt "$1" --mutant "$2" "${strict[@]}" --seeds "${known_seeds[$2]:-1}..$seeds" -j 1 --no-shrink --no-report
     expect_status "$1 finds $2" 1
 }
 

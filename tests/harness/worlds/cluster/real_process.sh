@@ -14,10 +14,11 @@ scenario() { echo "return { time = 1.5, min_ops = 1, $1 }" >s.lua; }
 check_draw() {
     local seed part
     for seed in {1..40}; do "$harrow" draw --target raft:process=true --seed "$seed"; done >drawn.lua
-    for part in 'value_bytes = 65000' 'segment_bytes = 512' 'snapshot_entries = 4,' 'folder_sync = true' \
+    for part in 'value_bytes = 65000' 'segment_bytes = 512' 'snapshot_entries = 4,' 'filesystem = "btrfs"' \
         'power_loss("all"' 'network.reset'; do
         expect "a hunt draws $part" grep -qF "$part" drawn.lua
     done
+    expect_none "but not folder_sync" "$(grep folder_sync drawn.lua)"
     expect_none "and nothing that needs the simulator of the protocols" \
         "$(grep -E '\b(when|message|stable|costs|log_entries) =' drawn.lua)"
 }
@@ -79,7 +80,7 @@ hunt_each_protocol() {
 
 hunt_planted_bug() {
     can "a hunt finds $bug" fuse || return 0
-    shrink_into small.lua hunt --mutant "$bug" --seeds 2..50 --no-report
+    shrink_into small.lua hunt --mutant "$bug" --set folder_sync=true --seeds 2..50 --no-report
     expect_status "a hunt finds $bug" 1
     run run small.lua --mutant "$bug" --no-report
     expect_status "and shrinks it" 1

@@ -68,10 +68,10 @@ check_survey() {
     expect_lines "nothing else does" "$no_syncs $other_pages" "is lost"
     expect_lines "flock works" flock excludes
     [ "$world" = local ] || expect_lines "other writes take no time" "$no_syncs" "succeeds quickly"
-    expect_says "$world: the result names a file that lost data" "$out" 'power loss of n1 at .* s: direct lost 1 write$'
-    expect_says "$world: the report names it" "$(cat runs/*/report.html)" '<code>direct</code></td><td>lost 1 write<'
+    expect_says "$world: the result names a file that lost data" "$out" 'power loss of n1 at .* s: direct lost 1 write, because'
+    expect_says "$world: the report names it" "$(cat runs/*/report.html)" '<code>direct</code></td><td>lost 1 write, because'
     run show last --out runs
-    expect_says "$world: harrow show names all" "$out" ' s: sync_file_range lost 1 write$'
+    expect_says "$world: harrow show names all" "$out" ' s: sync_file_range lost 1 write, because'
 
     try survey survey --set folder_sync=true --json --no-report
     expect_lines "with folder_sync, the sync of a file does not save its name" new "is lost"
@@ -81,7 +81,7 @@ check_survey() {
 check_writeback() {
     if [ "$world" = sim ]; then
         try survey survey --set writeback=true --set at=29 --no-report
-        expect_lines "nothing is written back before 30 s" "$no_syncs" "is lost"
+        expect_lines "nothing is written back before 30 s" "${no_syncs/direct /}" "is lost"
         try survey survey --set writeback=true --set at=32 --no-report
     else
         try survey survey --set writeback=0.1 --set at=1.5 --no-report

@@ -95,7 +95,7 @@ class File:
 # Those that sync the whole disk come first, or they would save the files of the others.
 SYNCS = "sync syncfs mapped_sync fsync fdatasync o_sync o_dsync direct_dsync rwf_sync rwf_dsync msync sendfile".split()
 SYNCS += ["aio_fdsync"] if os.uname().machine == "x86_64" else []
-WAYS = SYNCS + "none direct mapped msync_async sync_file_range msync_other_page o_dsync_other_page".split()
+WAYS = SYNCS + "none mapped msync_async sync_file_range msync_other_page o_dsync_other_page direct".split()
 
 
 def say(text):
@@ -120,8 +120,9 @@ def survey():
     files = {way: File(way) for way in WAYS}
     os.sync()
     for way in WAYS:
+        if way == "direct":  # it comes last, because any later sync could save it
+            File("new").fsync(b"x", 0)
         say(attempt(files[way], way))
-    File("new").fsync(b"x", 0)
     fcntl.flock(files["none"].fd, fcntl.LOCK_EX)
     try:
         fcntl.flock(os.open("none", os.O_RDONLY), fcntl.LOCK_EX | fcntl.LOCK_NB)

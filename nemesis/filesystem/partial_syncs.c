@@ -1,0 +1,172 @@
+/*
+ * Syncs that save only some changes of names: those of btrfs, and those of a folder under `folder_sync`. They mark
+ * what they save, together with the older changes that this depends on. All functions need the lock `names`.
+ *
+ * btrfs does not commit for a sync. It adds the file or folder to a log, and replays that after a power loss. The names
+ * of functions in the comments are those in Linux's fs/btrfs/tree-log.c.
+ */
+#include "nemesis/filesystem/internal.h"
+
+#define EACH_CHANGE_BEFORE(c, f, end)                                                                                  \
+    for (struct name_change *c = (f)->name_changes;                                                                    \
+         c && c < (f)->name_changes + (f)->name_changes_count && c->sequence < (end); c++)
+
+static bool is_in_folder(const struct name_change *c, const struct node *folder) {
+    return c->folder == folder || c->to_folder == folder;
+}
+
+static void note_logged(struct filesystem *f, const struct node *n, uint64_t end) {
+    *map64_put(&f->logged, n->number, nullptr) = end;
+}
+
+static uint64_t logged_at(const struct filesystem *f, const struct node *n) {
+    const uint64_t *end = map64_get(&f->logged, n->number);
+    return end ? *end : 0;
+}
+
+bool partial_sync_has_logged(const struct filesystem *f, const struct node *n) {
+    return logged_at(f, n) > f->committed;
+}
+
+/* A map says what the durable changes have done to a name. Two impossible names stand for all names of a file, and for
+ * all names in a folder. */
+static const char OWN_NAMES[] = "", ALL_NAMES[] = "/";
+enum name_state { UNTOUCHED, TAKEN, FREED };
+
+static uint64_t key_of(const struct node *n, const char *name) {
+    return hash_bytes(bytes_str(name), n->id);
+}
+
+static bool is_taken(const struct map64 *saved, const struct node *n, const char *name) {
+    const uint64_t *state = n ? map64_get(saved, key_of(n, name)) : nullptr;
+    return state && *state == TAKEN;
+}
+
+/* The changes are visited from the newest to the oldest, so the first state of a name stays. */
+static void note_name(struct map64 *saved, const struct node *n, const char *name, enum name_state new_state) {
+    uint64_t *state = n ? map64_put(saved, key_of(n, name), nullptr) : nullptr;
+    if (state && *state == UNTOUCHED) *state = new_state;
+}
+
+/* Returns whether the change takes a name from a file that has had it since it was last durable. */
+static bool takes_durable_name(const struct filesystem *f, const struct name_change *c) {
+    EACH_CHANGE_BEFORE(older, f, c->sequence)
+        if (older->child == c->child && older->kind != NAME_REMOVE && name_change_folder(older) == c->folder &&
+            strcmp(name_change_name(older), c->name) == 0)
+            return false;
+    return c->kind != NAME_CREATE;
+}
+
+static bool was_exchanged(const struct filesystem *f, const struct node *n) {
+    EACH_CHANGE_BEFORE(c, f, UINT64_MAX)
+        if (c->kind == NAME_EXCHANGE && (c->child == n || c->replaced == n)) return true;
+    return false;
+}
+
+/* Returns whether a newer durable change has taken a name that the undo of this one needs. After "rename a b; create
+ * a", the new a must not destroy the old one. A name that a file had only for a while does not count, unless the file
+ * is needed to undo an exchange. */
+static bool is_in_conflict(const struct filesystem *f, const struct map64 *saved, const struct name_change *c) {
+    return is_taken(saved, c->folder, c->name) && (takes_durable_name(f, c) || was_exchanged(f, c->child));
+}
+
+/* The log removes a name only if it has that folder or that file. So a file that was moved can keep its old name as
+ * well, and a file that was replaced can come back if its name is free again. */
+static enum name_leftover leftover_of(const struct filesystem *f, const struct name_change *c) {
+    if (model_of(f)->sync != SYNC_LOGS_OWN || c->kind != NAME_RENAME || c->child->folder) return LEFTOVER_NONE;
+    if (!partial_sync_has_logged(f, c->to_folder)) return c->trash ? LEFTOVER_REPLACED : LEFTOVER_NONE;
+    return partial_sync_has_logged(f, c->folder) || partial_sync_has_logged(f, c->child) ? LEFTOVER_NONE
+                                                                                         : LEFTOVER_SOURCE;
+}
+
+/* Adds what a durable change depends on: the older names of its files, and whatever emptied a removed folder. */
+static void add_dependencies(const struct filesystem *f, struct map64 *saved, const struct name_change *c) {
+    const struct node *parent = name_change_folder(c);
+    bool is_last_name = c->child->folder || !is_taken(saved, c->child, OWN_NAMES);
+    if (model_of(f)->sync == SYNC_LOGS_OWN && is_last_name && parent->is_new)
+        note_name(saved, parent, OWN_NAMES, TAKEN); /* log_all_new_ancestors */
+    note_name(saved, c->to_folder, c->to, TAKEN);
+    if (c->leftover != LEFTOVER_SOURCE) {
+        note_name(saved, c->folder, c->name, c->kind == NAME_CREATE || c->kind == NAME_EXCHANGE ? TAKEN : FREED);
+        note_name(saved, c->child, OWN_NAMES, TAKEN);
+    }
+    if (c->leftover != LEFTOVER_REPLACED) note_name(saved, c->replaced, OWN_NAMES, TAKEN);
+    if (c->trash) note_name(saved, name_change_removes(c), ALL_NAMES, TAKEN);
+}
+
+/* Marks the older changes that the marked ones depend on, so that all others can still be undone. If a folder moves to
+ * another one, these are all, since undoing an older move could make a cycle. Stops at a conflict, and returns it. */
+static const struct name_change *mark_until_conflict(struct filesystem *f) {
+    struct map64 saved = {};
+    const struct name_change *conflict = nullptr;
+    bool all = false;
+    for (size_t i = f->name_changes_count; !conflict && i-- > 0;) {
+        struct name_change *c = &f->name_changes[i];
+        bool is_needed_whole =
+            all || is_taken(&saved, c->folder, ALL_NAMES) || is_taken(&saved, c->to_folder, ALL_NAMES);
+        c->durable |= is_needed_whole || is_taken(&saved, c->child, OWN_NAMES) ||
+                      (c->kind == NAME_EXCHANGE && is_taken(&saved, c->replaced, OWN_NAMES));
+        if (!c->durable) {
+            if (is_in_conflict(f, &saved, c)) conflict = c;
+            continue;
+        }
+        c->leftover = is_needed_whole ? LEFTOVER_NONE : leftover_of(f, c);
+        add_dependencies(f, &saved, c);
+        bool moves_folder = c->child->folder || (c->replaced && c->replaced->folder);
+        all |= c->to_folder && c->to_folder != c->folder && moves_folder;
+    }
+    map64_free(&saved);
+    return conflict;
+}
+
+/* A file that is in conflict is saved with its present names (log_conflicting_inodes). */
+static void mark_dependencies(struct filesystem *f, uint64_t end) {
+    for (const struct name_change *conflict; (conflict = mark_until_conflict(f));)
+        EACH_CHANGE_BEFORE(c, f, end) c->durable |= c->child == conflict->child;
+}
+
+void partial_sync_folder(struct filesystem *f, const struct node *folder, uint64_t end) {
+    EACH_CHANGE_BEFORE(c, f, end) c->durable = is_in_folder(c, folder);
+    mark_dependencies(f, end);
+    names_drop_durable(f);
+}
+
+/* Logs the names in a folder, and in the folders that have come into it (log_new_dir_dentries). Returns false if the
+ * log cannot have the folder, because something has moved out of it (btrfs_record_unlink_dir). */
+static bool log_folder(struct filesystem *f, const struct node *folder, uint64_t end) {
+    bool can_log = true;
+    note_logged(f, folder, end);
+    EACH_CHANGE_BEFORE(c, f, end) {
+        c->durable |= c->child == folder;
+        if (!is_in_folder(c, folder)) continue;
+        can_log &= !(c->folder == folder && c->needs_commit);
+        if (!c->child->folder) c->child->name_logged_at = end;
+        if (c->durable) continue;
+        c->durable = true;
+        if (c->child->folder && c->kind != NAME_REMOVE) can_log &= log_folder(f, c->child, end);
+    }
+    return can_log;
+}
+
+bool partial_sync_log(struct filesystem *f, const struct node *n, uint64_t end, bool has_new_data) {
+    if (!has_new_data && n->names_changed_at <= larger_of(f->committed, logged_at(f, n))) return true;
+    note_logged(f, n, end);
+    bool can_log = !n->folder || log_folder(f, n, end);
+    EACH_CHANGE_BEFORE(c, f, end) {
+        if (c->child != n || n->is_new || c->kind == NAME_CREATE) continue;
+        bool logs_parent = !c->is_in_log && !(n->folder && c->folder == c->to_folder); /* btrfs_log_all_parents */
+        if (logs_parent) can_log &= log_folder(f, c->folder, end);
+        break;
+    }
+    if (!can_log) return false;
+
+    EACH_CHANGE_BEFORE(c, f, end) {
+        if (c->is_in_log) c->child->name_logged_at = larger_of(c->child->name_logged_at, c->sequence);
+        c->durable |= c->child == n || c->is_in_log;
+    }
+    mark_dependencies(f, end);
+    EACH_CHANGE_BEFORE(c, f, end)
+        if (c->durable && c->leftover != LEFTOVER_SOURCE) note_logged(f, c->child, end);
+    names_drop_durable(f);
+    return true;
+}
