@@ -25,8 +25,8 @@ local on_nodes = lib.on_nodes
 --| `--json`, under `lost_files`, with the keys `time`, `node`, `file`, `what`, `writes_lost`, `writes_torn` and:
 --|
 --| - `filesystem`: `ext4`, `xfs`, `btrfs` or `folder_sync`
---| - `change`: the file lost a change of its `name`, or only of its `data`; it followed its `directory`; or a fault did
---|   `damage` to it
+--| - `change`: `name` or `data` if the file lost a change of that, `old_name` for the source of a lost rename, `directory`
+--|   if it is gone or back with its directory, and `damage` if a fault has damaged it
 --| - `was_synced`: the file is gone, although it was synced, or a file in it was
 --| @arg who Who = "random" -- the nodes that lose power, all at the same instant
 --| @option keep Range<probability> = 0.3 -- the probability that an unsynced write survives completely

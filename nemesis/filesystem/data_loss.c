@@ -239,7 +239,7 @@ static void count_loss(const struct rollback *r, struct change *c, struct file_l
     enum loss_reason reason = c->settled == SETTLED_LOST           ? LOSS_SYNC_FAILED
                               : sync_covers(&n->last_sync.sync, c) ? n->last_sync.reason
                                                                    : LOSS_NOT_SYNCED;
-    loss->data_reason = larger_of(loss->data_reason, reason);
+    if (reason > loss->data_reason) loss->data_reason = reason;
 }
 
 int data_power_loss(struct filesystem *f, struct node *n, struct file_loss *loss) {

@@ -105,6 +105,7 @@ struct file_loss { /* what a power loss did to one file or folder */
     enum { FILE_STAYED, FILE_GONE, FILE_BACK, FILE_REPLACED /* the name leads to an earlier file again */ } name;
     /* If a rename was lost, the file's other name: the old one, or for FILE_BACK the new one. Otherwise NULL. */
     char *other_path;
+    bool is_folder;
     bool follows_folder; /* its own name is unchanged, but its folder is gone or back */
     bool was_synced;     /* FILE_GONE: it was synced, or a file in it was */
     bool has_zeros;      /* in the place of appended data */

@@ -123,8 +123,9 @@ enum name_leftover : uint8_t { LEFTOVER_NONE, LEFTOVER_SOURCE, LEFTOVER_REPLACED
 struct name_change { /* a change of a folder's entries; undone newest first */
     enum name_kind kind;
     bool durable;
-    bool is_in_log;              /* btrfs has added this rename to its log, which the next sync of any change saves */
+    bool is_in_log;              /* btrfs has added this new name to its log, which the next sync of any change saves */
     bool needs_commit;           /* or else it leaves `folder`, which btrfs then cannot log */
+    bool unlogs_name;            /* it removes a name from that log, too (btrfs_del_inode_ref_in_log) */
     enum name_leftover leftover; /* of a durable rename */
     uint64_t sequence;
     uint64_t trash; /* the number in the trash of the removed or replaced file, or 0 */
@@ -211,6 +212,7 @@ struct filesystem {
     _Atomic uint64_t flushed;             /* a sync has emptied the disk's own cache after them */
     _Atomic uint64_t completed;           /* their writeback in the background has ended */
     _Atomic uint64_t committed_writeback; /* what `completed` was at the last commit */
+    uint64_t previous_commit;             /* what `committed` was before the last commit */
     _Atomic uint64_t commit_due_ns;       /* 0 if the journal is empty */
     _Atomic uint64_t completion_due_ns;   /* 0 if no writeback runs in the background */
     uint64_t (*now_ns)(const void *ctx);
@@ -291,7 +293,8 @@ void journal_reset(struct filesystem *f); /* when no change is left */
 void partial_sync_folder(struct filesystem *f, const struct node *folder, uint64_t end);
 /* Completes a sync on btrfs. If it returns false, the caller must commit instead. */
 bool partial_sync_log(struct filesystem *f, const struct node *n, uint64_t end, bool has_new_data);
-bool partial_sync_has_logged(const struct filesystem *f, const struct node *n); /* since the last commit */
+bool partial_sync_has_logged(const struct filesystem *f, const struct node *n);   /* since the last commit */
+bool partial_sync_has_new_name(const struct filesystem *f, const struct node *n); /* only the log has the file's name */
 
 /* conditions.c */
 
@@ -404,7 +407,8 @@ int names_add(struct filesystem *f, struct node *folder, const char *name, const
 int names_remove(struct filesystem *f, struct node *folder, const char *name, bool is_folder);
 int names_rename(struct filesystem *f, struct node *folder, const char *name, struct node *to_folder, const char *to,
                  unsigned flags);
-void names_drop_durable(struct filesystem *f); /* this one needs the lock */
+void names_drop_durable(struct filesystem *f);                          /* this one and the next need the lock */
+void names_empty_trash_of(struct filesystem *f, struct name_change *c); /* the file that it removed cannot come back */
 int names_undo_all(struct filesystem *f);
 void names_discard_log(struct filesystem *f); /* makes all changes durable */
 

@@ -6,8 +6,8 @@
 
 /* ext4 rounds its timer up to a whole second, and btrfs polls. */
 constexpr uint64_t TIMER_SLACK_NS = NS_PER_S;
-/* A commit that comes this soon after a writeback has begun in the background can overtake it. This is our estimate for
- * a busy disk. On a loop device, all three file systems lose that race at times. */
+/* The first two commits after a writeback has begun in the background can overtake it, if they come within this time.
+ * That is our estimate for a busy disk. On a loop device, all three file systems lose this race at times. */
 constexpr uint64_t WRITEBACK_NS = 5 * NS_PER_MS;
 
 void filesystem_set_clock(struct filesystem *f, uint64_t (*now_ns)(const void *ctx), const void *ctx) {
@@ -25,8 +25,10 @@ static void start_timer(struct filesystem *f) {
 
 /* Like all static functions below, it needs the lock `names`. */
 static void commit(struct filesystem *f, uint64_t end) {
+    f->completed = larger_of(f->completed, f->previous_commit);
     f->committed_writeback = larger_of(f->committed_writeback, smaller_of(f->completed, end));
     if (end <= f->committed) return;
+    f->previous_commit = f->committed;
     f->committed = end;
     f->commit_due_ns = 0;
     if (end < f->sequence || f->completion_due_ns) start_timer(f);

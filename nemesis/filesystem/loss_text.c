@@ -21,7 +21,8 @@ static void describe_name(const struct filesystem *f, const struct file_loss *l,
     if (l->name == FILE_REPLACED) buffer_printf(out, "; is the earlier file again");
     if (l->other_path)
         buffer_printf(out, ": the rename %s %s was lost", l->name == FILE_BACK ? "to" : "from", other.text);
-    buffer_printf(out, ", because %s", reason_text(l->name_reason, "its directory was not synced"));
+    const char *not_synced = l->is_folder ? "its parent directory was not synced" : "its directory was not synced";
+    buffer_printf(out, ", because %s", reason_text(l->name_reason, not_synced));
     if (l->was_synced && f->settings.folder_sync)
         buffer_printf(out, "; it had synced data, which ext4, XFS and btrfs would have kept");
 }
@@ -43,19 +44,22 @@ static void describe_data(const struct file_loss *l, struct buffer *out) {
     if (l->has_flipped_bit) buffer_printf(out, "; has a flipped bit in byte %lu", l->flipped_at);
 }
 
+static const char *kind_of_change(const struct file_loss *l) {
+    if (l->is_damage) return "damage";
+    if (l->follows_folder) return "directory";
+    if (l->name == FILE_STAYED) return "data";
+    return l->name == FILE_BACK && l->other_path ? "old_name" : "name";
+}
+
 json_t *file_loss_json(const struct filesystem *f, const struct file_loss *l) {
     struct buffer text = {};
     if (l->name != FILE_STAYED) describe_name(f, l, &text);
     describe_data(l, &text);
-    const char *change = l->is_damage             ? "damage"
-                         : l->follows_folder      ? "directory"
-                         : l->name == FILE_STAYED ? "data"
-                                                  : "name";
     json_t *o = json_pack(
         "{s:o, s:o, s:s, s:s, s:b, s:I, s:I}", "file", json_text(message_text(bytes_str(l->path)).text), "what",
-        json_text(text.size ? buffer_text(&text) + strlen("; ") : "is unchanged"), "change", change, "filesystem",
-        f->settings.folder_sync ? "folder_sync" : filesystem_names[f->settings.type], "was_synced", l->was_synced,
-        "writes_lost", (json_int_t)l->writes_lost, "writes_torn", (json_int_t)l->writes_torn);
+        json_text(text.size ? buffer_text(&text) + strlen("; ") : "is unchanged"), "change", kind_of_change(l),
+        "filesystem", f->settings.folder_sync ? "folder_sync" : filesystem_names[f->settings.type], "was_synced",
+        l->was_synced, "writes_lost", (json_int_t)l->writes_lost, "writes_torn", (json_int_t)l->writes_torn);
     buffer_free(&text);
     return o;
 }

@@ -36,14 +36,17 @@ static void record_name_change(struct filesystem *f, struct name_change c) {
     f->name_changes[f->name_changes_count++] = c;
 }
 
-/* Frees the record, and permanently removes its file in the trash. */
-static void free_name_change(struct filesystem *f, struct name_change *c) {
+void names_empty_trash_of(struct filesystem *f, struct name_change *c) {
+    if (!c->trash) return;
     struct node *gone = name_change_removes(c);
+    unlinkat(f->trash, trash_path(c->trash).text, gone->folder ? AT_REMOVEDIR : 0);
+    adjust_trashed_count(f, gone, -1);
+    c->trash = 0;
+}
+
+static void free_name_change(struct filesystem *f, struct name_change *c) {
     if (c->kind == NAME_CREATE && c->durable) c->child->is_new = false;
-    if (c->trash) {
-        unlinkat(f->trash, trash_path(c->trash).text, gone->folder ? AT_REMOVEDIR : 0);
-        adjust_trashed_count(f, gone, -1);
-    }
+    names_empty_trash_of(f, c);
     for (size_t i = 0; i < 4; i++) node_drop(f, c->nodes[i]);
     free(c->name);
     free(c->to);
@@ -79,6 +82,7 @@ int names_add(struct filesystem *f, struct node *folder, const char *name, const
         space_set_reserved(f, (*out)->number, 0); /* inode numbers are reused */
     }
     struct name_change c = {NAME_CREATE, .folder = folder, .child = *out, .name = (char *)(uintptr_t)name};
+    c.is_in_log = m->kind == MAKE_LINK && partial_sync_has_logged(f, m->of);
     if (!error) record_name_change(f, c);
     pthread_mutex_unlock(&f->names);
     return error;
@@ -110,6 +114,7 @@ int names_remove(struct filesystem *f, struct node *folder, const char *name, bo
     if (!error) {
         error = is_folder != c.child->folder ? (is_folder ? ENOTDIR : EISDIR)
                                              : move_to_trash(f, folder, name, c.child, &c.trash);
+        c.unlogs_name = !error && partial_sync_has_new_name(f, c.child);
         if (!error) record_name_change(f, c);
         node_forget(f, c.child, 1);
     }
@@ -138,6 +143,8 @@ static int rename_locked(struct filesystem *f, struct name_change *c, unsigned f
     c->kind = exchange ? NAME_EXCHANGE : NAME_RENAME;
     c->is_in_log =
         partial_sync_has_logged(f, c->child) || partial_sync_has_logged(f, c->folder); /* btrfs_log_new_name */
+    if (exchange) c->is_in_log |= partial_sync_has_logged(f, c->replaced) || partial_sync_has_logged(f, c->to_folder);
+    c->unlogs_name = c->trash && partial_sync_has_new_name(f, c->replaced);
     c->needs_commit = !c->is_in_log && c->folder != c->to_folder;
     if (c->trash && model_of(f)->writes_back_at_rename) data_write_back(f, c->child);
     record_name_change(f, *c);
@@ -236,18 +243,21 @@ static int undo_name_change(struct filesystem *f, const struct name_change *c) {
 }
 
 /* A change is not durable because of what became of the last sync that should have saved it. */
-static void note_reason(const struct name_change *c) {
+static void note_reason(const struct filesystem *f, const struct name_change *c) {
+    const struct model *m = model_of(f);
     for (size_t i = 0; i < 4; i++) {
         const struct node *n = c->nodes[i];
-        if (n && c->sequence < n->last_sync.sync.end)
-            c->child->name_reason = larger_of(c->child->name_reason, n->last_sync.reason);
+        if (!n || c->sequence >= n->last_sync.sync.end) continue;
+        bool ignores_name = n->last_sync.sync.data_only && m->fdatasync_ignores_renames && !n->is_new;
+        bool would_save = n == c->folder || n == c->to_folder || (has_journal(f) && !ignores_name);
+        if (would_save) c->child->name_reason = larger_of(c->child->name_reason, n->last_sync.reason);
     }
 }
 
 int names_undo_all(struct filesystem *f) {
     int error = 0;
     for (size_t i = f->name_changes_count; i-- > 0 && !error;) {
-        note_reason(&f->name_changes[i]);
+        note_reason(f, &f->name_changes[i]);
         error = undo_name_change(f, &f->name_changes[i]);
     }
     return error;

@@ -15,6 +15,10 @@ static bool is_in_folder(const struct name_change *c, const struct node *folder)
     return c->folder == folder || c->to_folder == folder;
 }
 
+static bool moves(const struct name_change *c, const struct node *n) { /* it gives the node a name, or takes one */
+    return c->child == n || (c->kind == NAME_EXCHANGE && c->replaced == n);
+}
+
 static void note_logged(struct filesystem *f, const struct node *n, uint64_t end) {
     *map64_put(&f->logged, n->number, nullptr) = end;
 }
@@ -26,6 +30,11 @@ static uint64_t logged_at(const struct filesystem *f, const struct node *n) {
 
 bool partial_sync_has_logged(const struct filesystem *f, const struct node *n) {
     return logged_at(f, n) > f->committed;
+}
+
+bool partial_sync_has_new_name(const struct filesystem *f, const struct node *n) {
+    return !n->folder && n->names_changed_at > f->committed &&
+           (partial_sync_has_logged(f, n) || n->name_logged_at >= n->names_changed_at);
 }
 
 /* A map says what the durable changes have done to a name. Two impossible names stand for all names of a file, and for
@@ -59,7 +68,7 @@ static bool takes_durable_name(const struct filesystem *f, const struct name_cha
 
 static bool was_exchanged(const struct filesystem *f, const struct node *n) {
     EACH_CHANGE_BEFORE(c, f, UINT64_MAX)
-        if (c->kind == NAME_EXCHANGE && (c->child == n || c->replaced == n)) return true;
+        if (c->kind == NAME_EXCHANGE && moves(c, n)) return true;
     return false;
 }
 
@@ -74,17 +83,23 @@ static bool is_in_conflict(const struct filesystem *f, const struct map64 *saved
  * well, and a file that was replaced can come back if its name is free again. */
 static enum name_leftover leftover_of(const struct filesystem *f, const struct name_change *c) {
     if (model_of(f)->sync != SYNC_LOGS_OWN || c->kind != NAME_RENAME || c->child->folder) return LEFTOVER_NONE;
-    if (!partial_sync_has_logged(f, c->to_folder)) return c->trash ? LEFTOVER_REPLACED : LEFTOVER_NONE;
-    return partial_sync_has_logged(f, c->folder) || partial_sync_has_logged(f, c->child) ? LEFTOVER_NONE
-                                                                                         : LEFTOVER_SOURCE;
+    if (partial_sync_has_logged(f, c->to_folder) && !partial_sync_has_logged(f, c->folder) &&
+        !partial_sync_has_logged(f, c->child))
+        return LEFTOVER_SOURCE;
+    return c->trash && logged_at(f, c->to_folder) <= c->sequence ? LEFTOVER_REPLACED : LEFTOVER_NONE;
+}
+
+/* btrfs also logs the new folders that lead to a name, unless a newer change has replaced that (log_all_new_ancestors). */
+static void add_new_parent(const struct filesystem *f, struct map64 *saved, const struct node *parent,
+                           const char *name) {
+    if (model_of(f)->sync == SYNC_LOGS_OWN && parent->is_new && !map64_get(saved, key_of(parent, name)))
+        note_name(saved, parent, OWN_NAMES, TAKEN);
 }
 
 /* Adds what a durable change depends on: the older names of its files, and whatever emptied a removed folder. */
 static void add_dependencies(const struct filesystem *f, struct map64 *saved, const struct name_change *c) {
-    const struct node *parent = name_change_folder(c);
-    bool is_last_name = c->child->folder || !is_taken(saved, c->child, OWN_NAMES);
-    if (model_of(f)->sync == SYNC_LOGS_OWN && is_last_name && parent->is_new)
-        note_name(saved, parent, OWN_NAMES, TAKEN); /* log_all_new_ancestors */
+    if (c->kind != NAME_REMOVE) add_new_parent(f, saved, name_change_folder(c), name_change_name(c));
+    if (c->kind == NAME_EXCHANGE) add_new_parent(f, saved, c->folder, c->name);
     note_name(saved, c->to_folder, c->to, TAKEN);
     if (c->leftover != LEFTOVER_SOURCE) {
         note_name(saved, c->folder, c->name, c->kind == NAME_CREATE || c->kind == NAME_EXCHANGE ? TAKEN : FREED);
@@ -137,10 +152,10 @@ static bool log_folder(struct filesystem *f, const struct node *folder, uint64_t
     bool can_log = true;
     note_logged(f, folder, end);
     EACH_CHANGE_BEFORE(c, f, end) {
-        c->durable |= c->child == folder;
+        c->durable |= moves(c, folder);
         if (!is_in_folder(c, folder)) continue;
-        can_log &= !(c->folder == folder && c->needs_commit);
-        if (!c->child->folder) c->child->name_logged_at = end;
+        can_log &= !((c->folder == folder || c->kind == NAME_EXCHANGE) && c->needs_commit);
+        if (!c->child->folder && !partial_sync_has_logged(f, c->child)) c->child->name_logged_at = end;
         if (c->durable) continue;
         c->durable = true;
         if (c->child->folder && c->kind != NAME_REMOVE) can_log &= log_folder(f, c->child, end);
@@ -153,16 +168,17 @@ bool partial_sync_log(struct filesystem *f, const struct node *n, uint64_t end, 
     note_logged(f, n, end);
     bool can_log = !n->folder || log_folder(f, n, end);
     EACH_CHANGE_BEFORE(c, f, end) {
-        if (c->child != n || n->is_new || c->kind == NAME_CREATE) continue;
+        if (!moves(c, n) || n->is_new || c->kind == NAME_CREATE) continue;
         bool logs_parent = !c->is_in_log && !(n->folder && c->folder == c->to_folder); /* btrfs_log_all_parents */
-        if (logs_parent) can_log &= log_folder(f, c->folder, end);
+        if (logs_parent) can_log &= log_folder(f, c->child == n ? c->folder : c->to_folder, end);
         break;
     }
     if (!can_log) return false;
 
     EACH_CHANGE_BEFORE(c, f, end) {
         if (c->is_in_log) c->child->name_logged_at = larger_of(c->child->name_logged_at, c->sequence);
-        c->durable |= c->child == n || c->is_in_log;
+        c->durable |= moves(c, n) || c->is_in_log;
+        if (c->unlogs_name) names_empty_trash_of(f, c); /* even if a rename that replaced it is lost */
     }
     mark_dependencies(f, end);
     EACH_CHANGE_BEFORE(c, f, end)

@@ -169,6 +169,7 @@ static void explain_name(struct filesystem *f, const struct entry *e, const stru
     loss->other_path = find_other_name(e, own, other);
     struct node *n = node_hold_by_number(f, e->number);
     if (n) loss->name_reason = n->name_reason;
+    loss->is_folder = n && n->folder;
     node_drop(f, n);
 }
 

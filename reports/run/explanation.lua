@@ -146,14 +146,21 @@ end
 -- Says on which file systems the failure happens. Returns nil if no power loss has changed a file.
 function explanation.filesystems(x)
   if not x.filesystems then return nil end
-  local failing, others = {}, {}
+  local failing, passing, untried = {}, {}, {}
   for _, tried in ipairs(x.filesystems) do
-    local passing = tried.runs > 0 and ("in %s on %s"):format(text.plural(tried.runs, "run"), tried.name)
-    table.insert(tried.fails and failing or others, tried.fails and tried.name or passing or "on " .. tried.name .. " (not tried)")
+    if tried.fails then
+      if tried.name ~= "folder_sync" then table.insert(failing, tried.name) end
+    elseif tried.runs > 0 then
+      table.insert(passing, ("in %s on %s"):format(text.plural(tried.runs, "run"), tried.name))
+    else
+      table.insert(untried, tried.name)
+    end
   end
-  if failing[1] == "folder_sync" then table.remove(failing, 1) end
-  local first = failing[1] and ("It happens on %s."):format(text.list(failing)) or "It was seen only with folder_sync."
-  return others[1] and ("%s It did not happen %s."):format(first, table.concat(others, ", or ")) or first
+  return table.concat {
+    failing[1] and ("It happens on %s."):format(text.list(failing)) or "It was seen only with folder_sync.",
+    passing[1] and (" It did not happen %s."):format(table.concat(passing, ", or ")) or "",
+    untried[1] and (" There was no time left to try %s."):format(text.list(untried)) or "",
+  }
 end
 
 local function selection(x)

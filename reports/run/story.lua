@@ -7,7 +7,7 @@ local scene = require "reports.run.scene"
 
 local FAULTS_MAX = 2 -- in a sentence
 local LOSSES_MAX = 2
-local LOSS_RANKS = { damage = 1, name = 2, data = 3 } -- a file that only follows its directory is not worth a sentence
+local LOSS_RANKS = { damage = 1, name = 2, data = 3 } -- the other kinds of change only follow from these
 
 local story = {}
 
@@ -43,21 +43,25 @@ local function circumstances(data)
   return when .. (earlier[1] and ", after the fault " .. describe(earlier[#earlier]) or ", before any fault") .. "."
 end
 
--- Returns what each node lost in its last power loss before the failure. Of a check that blames nodes, it has only these.
+-- Returns what each node lost in one power loss before the failure. If the check shows operations, that is the first
+-- one after the last but one began, which is usually the write that was lost. Otherwise it is the last one. If the check
+-- blames nodes that have lost files, only these count.
 local function losses_before(data, check)
-  local all, last = common.samples(data, "loss"), {}
+  local all, chosen = common.samples(data, "loss"), {}
+  local from = #check.ops > 1 and check.ops[#check.ops - 1].start or math.huge
   for _, loss in ipairs(all) do
-    if not check.has_time or loss.time <= data.failure.stop then last[loss.node] = loss.time end
+    local is_before = not check.has_time or loss.time <= data.failure.stop
+    if is_before and (chosen[loss.node] or 0) < from then chosen[loss.node] = loss.time end
   end
-  all = list.filter(all, function(loss) return loss.time == last[loss.node] end)
+  all = list.filter(all, function(loss) return loss.time == chosen[loss.node] end)
   local of_blamed = list.filter(all, function(loss) return list.has(check.nodes, loss.node) end)
   return of_blamed[1] and of_blamed or all
 end
 
 -- Names the most telling of those losses: synced data first, then names, then unsynced data. Otherwise, the latest.
 function story.losses(data, check)
-  local all, shown = losses_before(data, check), {}
-  for i, loss in ipairs(all) do
+  local shown = {}
+  for i, loss in ipairs(losses_before(data, check)) do
     local rank = LOSS_RANKS[loss.value.change or "data"]
     if rank then table.insert(shown, { loss = loss, rank = loss.value.was_synced and 0 or rank, index = i }) end
   end
@@ -72,8 +76,8 @@ function story.losses(data, check)
     return ("After the power loss of %s at %s%s, %s %s."):format(common.node(loss.node), common.moment(loss.time),
       model and (model == "folder_sync" and " with " or " on ") .. model or "", loss.value.file, loss.value.what)
   end)
-  if #all > #lines then
-    table.insert(lines, ("%s changed, too."):format(text.plural(#all - #lines, "more file")))
+  if #shown > #lines then
+    table.insert(lines, ("%s changed, too."):format(text.plural(#shown - #lines, "more file")))
   end
   return lines
 end

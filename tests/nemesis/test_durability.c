@@ -276,6 +276,14 @@ static void a_loss_says_what_was_lost_and_why(void **state) {
     filesystem_capture_sync(p.f, nullptr);
     power_loss(&p, all_lost);
     assert_string_equal(first_loss_text(&p), "a lost 1 write, because the sync had not ended");
+
+    ok(&p, "mv a b"); /* this sync would not have saved the rename */
+    filesystem_capture_sync(p.f, &(struct disk_sync){.to = UINT64_MAX});
+    ok(&p, "sync -d b");
+    filesystem_capture_sync(p.f, nullptr);
+    power_loss(&p, all_lost);
+    assert_string_equal(first_loss_text(&p),
+                        "a is back: the rename to b was lost, because its directory was not synced");
     teardown(&p);
 }
 

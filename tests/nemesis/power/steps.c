@@ -53,6 +53,7 @@ static bool run_on_file(int folder, const struct step *s) {
 static bool run_step(const struct stage *stage, int folder, const struct step *s) {
     if (!stage->is_real && (is(s, "flusher") || is(s, "commit"))) return true;
     if (is(s, "rename")) return renameat(folder, s->path, folder, s->to) == 0;
+    if (is(s, "exchange")) return renameat2(folder, s->path, folder, s->to, RENAME_EXCHANGE) == 0;
     if (is(s, "link")) return linkat(folder, s->path, folder, s->to, 0) == 0;
     if (is(s, "unlink")) return unlinkat(folder, s->path, 0) == 0;
     if (is(s, "mkdir")) return mkdirat(folder, s->path, 0755) == 0;
@@ -116,7 +117,8 @@ static char *draw_step(struct prng *p, const char **last_file, bool may_hide) {
     if (kind < 36) return xformat("write %s %s %s", file, size, offset);
     if (kind < 41) return xformat("truncate %s %s", file, length);
     if (kind < 43) return xformat("fallocate %s 12000", file);
-    if (kind < 57) return xformat("rename %s %s", file, other);
+    if (kind < 57)
+        return xformat("%s %s %s", DRAW(p, "rename", "rename", "rename", "rename", "link", "exchange"), file, other);
     if (kind < 59) return xstrdup(DRAW(p, "rename d e", "rename e d", "rename e d/e"));
     if (kind < 64) return xformat("unlink %s", file);
     if (kind < 69) return xstrdup(DRAW(p, "mkdir e", "mkdir e/f", "mkdir e; mkdir e/f"));

@@ -4,7 +4,8 @@
  *     put FILE SIZE             creates or truncates the file, and writes SIZE bytes
  *     append FILE SIZE          write FILE SIZE OFFSET     direct FILE SIZE OFFSET (with O_DIRECT)
  *     truncate FILE SIZE        fallocate FILE SIZE
- *     rename FROM TO            link FROM TO               unlink FILE        mkdir DIRECTORY
+ *     rename FROM TO            exchange PATH PATH         link FROM TO
+ *     unlink FILE               mkdir DIRECTORY
  *     fsync PATH                fdatasync PATH             syncfs
  *     wait SECONDS
  *

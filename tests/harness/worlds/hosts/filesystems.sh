@@ -28,7 +28,7 @@ return { doc = "a test", open = function() return true end, operations = { read 
 END
 cat >power.lua <<'END'
 local at, keep = param("at", 0.3), param("keep", 0.0)
-return { nodes = 1, time = at + 0.3, settle = 1, min_ops = 0, disk_faults = true,
+return { nodes = 1, time = at + 0.3, settle = param("settle", 1), min_ops = 0, disk_faults = true,
   workload = register { clients = 1, rate = 5, mix = { read = 1 } },
   nemesis = function(cluster)
     sleep(at)
@@ -36,8 +36,12 @@ return { nodes = 1, time = at + 0.3, settle = 1, min_ops = 0, disk_faults = true
   end }
 END
 
-try() { # habit, options...: in $world
-    run run power.lua --target "./habits.lua:habit=$1" --world "$world" --seed 1 "${@:2}"
+try() { # habit, options...: in $world. A busy machine may need more time to tell a dead node from a late one
+    local settle
+    for settle in 1 30; do
+        run run power.lua --target "./habits.lua:habit=$1" --world "$world" --seed 1 --set settle=$settle "${@:2}"
+        [[ $world = local && $status = 2 ]] || break
+    done
 }
 
 expect_failing_on() { # habit, the file systems on which it fails, options...

@@ -49,7 +49,7 @@ END
 # Sets $main and $side to the logs. In real time, a slow machine gets a longer run if they lack the awaited text.
 go() { # seconds, the rest of the scenario, the awaited text
     for time in "$1" 120; do
-        echo "return { time = $time, $2 }" >s.lua
+        echo "local time = $time; return { time = time, $2 }" >s.lua
         rm -rf store
         run run s.lua --target "${target:-pod.yaml}" --world "$world" --seed 1 --no-report
         main=$(grep -hv ^harrow: store/*/web*/log | tr '\n' '|' || true)
@@ -131,7 +131,8 @@ return { doc = "A pod", tests = false, services = { web = { image = "main.tar", 
 END
 }
 write_target 'echo $HOSTNAME $(hostname) $(cat /etc/hostname) $(hostname -i)'
-go 3 'nemesis = function(cluster) cluster:during(process.kill(1, { delete = true }), 0.1) end' 'web-'
+go 4 'nemesis = function(cluster)
+  cluster:sleep(time / 4); cluster:during(process.kill(1, { delete = true }), 0.1) end' 'web web .*web-'
 expect_says "$world: a new pod has its host name everywhere" "$side" \
     '^web web web 10.77.0.1\|(web-[a-z]{5}) \1 \1 10.77.0.1\|$'
 
