@@ -385,7 +385,7 @@ return {
 --| Besides the [known bugs](targets.md#known-bugs-of-real-systems), a hunt may report these failures:
 --|
 --| - A node stays down with "discovery failed" and "has already been bootstrapped". If the run says that `data/member`
---|   is gone, this is the known bug "unsynced member folder".
+--|   is gone, this is the known bug "unsynced member folder", which appears only with `folder_sync`.
 --| - On 3.4.23, `list-append` or `rw-register` finds G-single-item-realtime, and one transaction only reads. This is
 --|   probably the stale read #20418, because the same faults cause both.
 --| - On 3.4.23, a read returns an old value after the leader was paused. This is probably #20418, too.

@@ -228,4 +228,7 @@ return {
 --| A `sync` asks the node to catch up with the leader. It involves no quorum, which is why the read can still be stale
 --| (ZooKeeper Internals, "Consistency Guarantees").
 --|
+--| With `folder_sync`, a power loss can destroy synced transactions, because ZooKeeper does not sync the directory of a
+--| new log (compare ZOOKEEPER-2003). That cannot happen on ext4, XFS or btrfs.
+--|
 --| After the last fault, the system has 30 s to recover.

@@ -108,7 +108,7 @@ is_bug_of_ratis() {
     case $(grep -m 1 'cause: ' <<<"$out") in
     *stale-read*) [ -n "$faults" ] ;;
     *term-regression* | *double-vote* | *two-leaders* | *divergent-hashes*) [[ $faults == *"power loss"* ]] ;;
-    *node-stuck* | *node-not-ready*) [[ $faults == *"power loss"* ]] ;;
+    *lost-write* | *node-stuck* | *node-not-ready*) [[ $faults == *"power loss"* ]] ;;
     *no-leader*) grep -q 'Failed requestVote.*current state is STARTING' "store/$failed"/*/log ;;
     *failed-restart*) [[ $faults == *"power loss"* || $faults == *"disk full"* ]] ;;
     *not-caught-up*) grep -qF 'Difference between entry index' "store/$failed"/*/log ;;
