@@ -13,8 +13,8 @@ local on_nodes = lib.on_nodes
 --|
 --| The disk of a real process follows these rules:
 --|
---| - If a write survives, so do the earlier writes to its pages. If an append survives, so do the earlier appends to that
---|   file, and all earlier changes of names and lengths. So an earlier write survives more often than `keep` says.
+--| - If a write survives, so do the earlier writes to its pages. If an append survives, so do the earlier appends to
+--|   that file, and all earlier changes of names and lengths. So an earlier write survives more often than `keep` says.
 --| - An append that lies within one page cannot tear. On ext4, it can leave zeros instead.
 --| - Unsynced changes of names survive in order. Apart from the first rule, the oldest survives with the probability
 --|   `keep`, and the newest at least with its square.
@@ -25,8 +25,8 @@ local on_nodes = lib.on_nodes
 --| `--json`, under `lost_files`, with the keys `time`, `node`, `file`, `what`, `writes_lost`, `writes_torn` and:
 --|
 --| - `filesystem`: `ext4`, `xfs`, `btrfs` or `folder_sync`
---| - `change`: `name` or `data` if the file lost a change of that, `old_name` for the source of a lost rename, `directory`
---|   if it is gone or back with its directory, and `damage` if a fault has damaged it
+--| - `change`: `name` or `data` if the file lost a change of that, `old_name` for the source of a lost rename,
+--|   `directory` if it is gone or back with its directory, and `damage` if a fault has damaged it
 --| - `was_synced`: the file is gone, although it was synced, or a file in it was
 --| @arg who Who = "random" -- the nodes that lose power, all at the same instant
 --| @option keep Range<probability> = 0.3 -- the probability that an unsynced write survives completely

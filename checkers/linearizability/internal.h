@@ -128,7 +128,7 @@ void counterexample_name(const struct counterexample *ce, const struct partition
 void counterexample_describe(struct counterexample *ce, struct search *s, const struct partition *p,
                              const struct history *shown, const struct check_result *out, struct budget *b);
 void counterexample_free(struct counterexample *ce);
-/* Returns whether all that could have set the value ended before the position. What began after `seen` does not count. */
+/* Returns whether all that could have set the value ended before the position. What began after `seen` is left out. */
 bool set_only_before(const struct partition *p, uint32_t value, uint32_t position, uint32_t seen);
 /* lost_write.c. `stale` has seen an old value, although `missed` had set or seen a newer one. */
 bool write_is_lost(const struct partition *p, const struct call *missed, const struct call *stale);

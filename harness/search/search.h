@@ -112,8 +112,8 @@ struct run_options options_to_repeat(struct run_options o, const struct run_resu
  *| An item of `filesystems` in the results of `harrow shrink` and `harrow explain`.
  *|
  *| If a power loss has changed files in the failing run, these commands repeat it on each other
- *| [file system](faults.md#what-a-power-loss-keeps), until it fails for the same cause or eight runs have not. Otherwise
- *| `filesystems` is null.
+ *| [file system](faults.md#what-a-power-loss-keeps), until it fails for the same cause or eight runs have not.
+ *| Otherwise `filesystems` is null.
  *| @option name string -- `ext4`, `xfs` or `btrfs`; or `folder_sync` if the failing run has that setting
  *| @option fails boolean -- whether a run has failed there
  *| @option runs integer -- the number of runs, up to the first that failed */

@@ -128,9 +128,9 @@ static bool sets_length(const struct rollback *r, const struct change *c) {
            (c->is_new || c->settled == SETTLED_KEPT || !has_journal(r->filesystem));
 }
 
-/* If a file's end moves within a page, the rest of that page is zeroed, and the commit waits for the page. XFS does this
- * only when it grows a file (xfs_setattr_size). ext4 does it also for a truncation, and for a write that leaves a gap
- * (__ext4_block_zero_page_range). */
+/* If a file's end moves within a page, the rest of that page is zeroed, and the commit waits for the page. XFS does
+ * this only when it grows a file (xfs_setattr_size). ext4 does it also for a truncation, and for a write that leaves a
+ * gap (__ext4_block_zero_page_range). */
 static bool stores_last_page(const struct rollback *r, const struct change *c) {
     const struct model *m = model_of(r->filesystem);
     uint64_t end = smaller_of(c->old_size, c->new_size);

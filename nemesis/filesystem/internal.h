@@ -93,7 +93,8 @@ struct node { /* a file, folder or link that the kernel knows, or that has unsyn
     bool folder;
     _Atomic bool may_be_mapped; /* it was opened for reading and writing */
     _Atomic bool was_read;      /* during a read fault, since the last filesystem_expire_reads */
-    bool is_new;                /* its creation is not durable; `names` protects this and the next member */
+    bool is_new;                /* its creation is not durable; `names` protects this and the next members */
+    uint64_t created_at;        /* the number of the next change after its creation, or 0 */
     uint64_t name_logged_at;    /* btrfs: the number of the next change when it last logged the name without the data */
     _Atomic uint64_t names_changed_at; /* the number after the last change of its names, or of those in it */
     uint64_t lookups;                  /* the kernel's lookup count; `table` protects this and the next three members */
@@ -119,12 +120,13 @@ struct node { /* a file, folder or link that the kernel knows, or that has unsyn
 };
 
 enum name_kind { NAME_CREATE, NAME_REMOVE, NAME_RENAME, NAME_EXCHANGE };
-enum name_leftover : uint8_t { LEFTOVER_NONE, LEFTOVER_SOURCE, LEFTOVER_REPLACED }; /* a removal that is not durable */
+enum name_leftover : uint8_t { LEFTOVER_NONE, LEFTOVER_SOURCE, LEFTOVER_REPLACED }; /* the file that can return */
 struct name_change { /* a change of a folder's entries; undone newest first */
     enum name_kind kind;
     bool durable;
     bool is_in_log;              /* btrfs has added this new name to its log, which the next sync of any change saves */
-    bool needs_commit;           /* or else it leaves `folder`, which btrfs then cannot log */
+    bool logs_folder;            /* and with it `folder`, as that was then */
+    bool needs_commit;           /* it leaves `folder` without being logged, so btrfs cannot log that */
     bool unlogs_name;            /* it removes a name from that log, too (btrfs_del_inode_ref_in_log) */
     enum name_leftover leftover; /* of a durable rename */
     uint64_t sequence;
@@ -290,6 +292,7 @@ void journal_reset(struct filesystem *f); /* when no change is left */
 
 /* partial_syncs.c: these need the lock `names`. */
 
+void partial_sync_note_rename(struct filesystem *f, struct name_change *c); /* sets its flags for btrfs */
 void partial_sync_folder(struct filesystem *f, const struct node *folder, uint64_t end);
 /* Completes a sync on btrfs. If it returns false, the caller must commit instead. */
 bool partial_sync_log(struct filesystem *f, const struct node *n, uint64_t end, bool has_new_data);

@@ -79,6 +79,7 @@ int names_add(struct filesystem *f, struct node *folder, const char *name, const
     }
     if (!error && m->kind != MAKE_LINK) {
         (*out)->is_new = true;
+        (*out)->created_at = f->sequence + 1;
         space_set_reserved(f, (*out)->number, 0); /* inode numbers are reused */
     }
     struct name_change c = {NAME_CREATE, .folder = folder, .child = *out, .name = (char *)(uintptr_t)name};
@@ -141,11 +142,7 @@ static int rename_locked(struct filesystem *f, struct name_change *c, unsigned f
         return error;
     }
     c->kind = exchange ? NAME_EXCHANGE : NAME_RENAME;
-    c->is_in_log =
-        partial_sync_has_logged(f, c->child) || partial_sync_has_logged(f, c->folder); /* btrfs_log_new_name */
-    if (exchange) c->is_in_log |= partial_sync_has_logged(f, c->replaced) || partial_sync_has_logged(f, c->to_folder);
-    c->unlogs_name = c->trash && partial_sync_has_new_name(f, c->replaced);
-    c->needs_commit = !c->is_in_log && c->folder != c->to_folder;
+    partial_sync_note_rename(f, c);
     if (c->trash && model_of(f)->writes_back_at_rename) data_write_back(f, c->child);
     record_name_change(f, *c);
     return 0;
@@ -190,11 +187,24 @@ static void keep_leftover(struct filesystem *f, struct name_change *c) {
     *c = removal;
 }
 
+/* Replaces a durable exchange by its part that is not, which is the rename of one file. */
+static void keep_half_of_exchange(struct filesystem *f, struct name_change *c) {
+    struct name_change half = {NAME_RENAME, .needs_commit = c->needs_commit, .sequence = c->sequence};
+    bool is_source = c->leftover == LEFTOVER_SOURCE;
+    half.folder = is_source ? c->folder : c->to_folder;
+    half.to_folder = is_source ? c->to_folder : c->folder;
+    half.child = is_source ? c->child : c->replaced;
+    half.name = is_source ? c->name : c->to;
+    half.to = is_source ? c->to : c->name;
+    node_drop(f, is_source ? c->replaced : c->child);
+    *c = half;
+}
+
 void names_drop_durable(struct filesystem *f) {
     size_t left = 0;
     for (size_t i = 0; i < f->name_changes_count; i++) {
         struct name_change *c = &f->name_changes[i];
-        if (c->leftover) keep_leftover(f, c);
+        if (c->leftover) (c->kind == NAME_EXCHANGE ? keep_half_of_exchange : keep_leftover)(f, c);
         if (c->durable)
             free_name_change(f, c);
         else

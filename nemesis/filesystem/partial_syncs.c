@@ -20,7 +20,8 @@ static bool moves(const struct name_change *c, const struct node *n) { /* it giv
 }
 
 static void note_logged(struct filesystem *f, const struct node *n, uint64_t end) {
-    *map64_put(&f->logged, n->number, nullptr) = end;
+    uint64_t *logged = map64_put(&f->logged, n->number, nullptr);
+    *logged = larger_of(*logged, end);
 }
 
 static uint64_t logged_at(const struct filesystem *f, const struct node *n) {
@@ -35,6 +36,19 @@ bool partial_sync_has_logged(const struct filesystem *f, const struct node *n) {
 bool partial_sync_has_new_name(const struct filesystem *f, const struct node *n) {
     return !n->folder && n->names_changed_at > f->committed &&
            (partial_sync_has_logged(f, n) || n->name_logged_at >= n->names_changed_at);
+}
+
+/* btrfs logs a rename at once if it has logged the file or its folder (btrfs_log_new_name). With an old file, it then
+ * logs that folder, too. */
+void partial_sync_note_rename(struct filesystem *f, struct name_change *c) {
+    bool has_folder = partial_sync_has_logged(f, c->folder);
+    c->is_in_log = has_folder || partial_sync_has_logged(f, c->child);
+    c->logs_folder = c->is_in_log && !has_folder && c->child->created_at <= f->committed && !c->child->folder;
+    if (c->logs_folder) note_logged(f, c->folder, f->sequence);
+    if (c->kind == NAME_EXCHANGE)
+        c->is_in_log |= partial_sync_has_logged(f, c->replaced) || partial_sync_has_logged(f, c->to_folder);
+    c->unlogs_name = c->trash && partial_sync_has_new_name(f, c->replaced);
+    c->needs_commit = !c->is_in_log && c->folder != c->to_folder;
 }
 
 /* A map says what the durable changes have done to a name. Two impossible names stand for all names of a file, and for
@@ -79,17 +93,31 @@ static bool is_in_conflict(const struct filesystem *f, const struct map64 *saved
     return is_taken(saved, c->folder, c->name) && (takes_durable_name(f, c) || was_exchanged(f, c->child));
 }
 
+/* If one file of an exchange has moved on, the log has no reason to have the other. */
+static enum name_leftover leftover_of_exchange(const struct filesystem *f, const struct map64 *saved,
+                                               const struct name_change *c) {
+    if (c->is_in_log || partial_sync_has_logged(f, c->folder) || partial_sync_has_logged(f, c->to_folder))
+        return LEFTOVER_NONE;
+    bool has_source = is_taken(saved, c->child, OWN_NAMES), has_replaced = is_taken(saved, c->replaced, OWN_NAMES);
+    if (has_source == has_replaced || partial_sync_has_logged(f, has_source ? c->replaced : c->child))
+        return LEFTOVER_NONE;
+    const uint64_t *state = map64_get(saved, has_source ? key_of(c->to_folder, c->to) : key_of(c->folder, c->name));
+    return !state || *state != FREED ? LEFTOVER_NONE : has_source ? LEFTOVER_REPLACED : LEFTOVER_SOURCE;
+}
+
 /* The log removes a name only if it has that folder or that file. So a file that was moved can keep its old name as
  * well, and a file that was replaced can come back if its name is free again. */
-static enum name_leftover leftover_of(const struct filesystem *f, const struct name_change *c) {
-    if (model_of(f)->sync != SYNC_LOGS_OWN || c->kind != NAME_RENAME || c->child->folder) return LEFTOVER_NONE;
+static enum name_leftover leftover_of(const struct filesystem *f, const struct map64 *saved,
+                                      const struct name_change *c) {
+    if (model_of(f)->sync != SYNC_LOGS_OWN || !c->to_folder || c->child->folder) return LEFTOVER_NONE;
+    if (c->kind == NAME_EXCHANGE) return c->replaced->folder ? LEFTOVER_NONE : leftover_of_exchange(f, saved, c);
     if (partial_sync_has_logged(f, c->to_folder) && !partial_sync_has_logged(f, c->folder) &&
         !partial_sync_has_logged(f, c->child))
         return LEFTOVER_SOURCE;
     return c->trash && logged_at(f, c->to_folder) <= c->sequence ? LEFTOVER_REPLACED : LEFTOVER_NONE;
 }
 
-/* btrfs also logs the new folders that lead to a name, unless a newer change has replaced that (log_all_new_ancestors). */
+/* btrfs also logs the new folders that lead to a name, unless a newer change replaced that (log_all_new_ancestors). */
 static void add_new_parent(const struct filesystem *f, struct map64 *saved, const struct node *parent,
                            const char *name) {
     if (model_of(f)->sync == SYNC_LOGS_OWN && parent->is_new && !map64_get(saved, key_of(parent, name)))
@@ -125,7 +153,7 @@ static const struct name_change *mark_until_conflict(struct filesystem *f) {
             if (is_in_conflict(f, &saved, c)) conflict = c;
             continue;
         }
-        c->leftover = is_needed_whole ? LEFTOVER_NONE : leftover_of(f, c);
+        c->leftover = is_needed_whole ? LEFTOVER_NONE : leftover_of(f, &saved, c);
         add_dependencies(f, &saved, c);
         bool moves_folder = c->child->folder || (c->replaced && c->replaced->folder);
         all |= c->to_folder && c->to_folder != c->folder && moves_folder;
@@ -173,6 +201,8 @@ bool partial_sync_log(struct filesystem *f, const struct node *n, uint64_t end, 
         if (logs_parent) can_log &= log_folder(f, c->child == n ? c->folder : c->to_folder, end);
         break;
     }
+    EACH_CHANGE_BEFORE(c, f, end)
+        if (c->logs_folder) can_log &= log_folder(f, c->folder, c->sequence + 1);
     if (!can_log) return false;
 
     EACH_CHANGE_BEFORE(c, f, end) {

@@ -1,4 +1,4 @@
--- Tells a violation in a title and a few sentences: what happened, when, under which fault, and after which loss of files.
+-- Tells a violation in a title and a few sentences: what happened, when, and after which faults and losses of files.
 local list = require "reports.list"
 local text = require "reports.text"
 local common = require "reports.run.common"
@@ -44,8 +44,8 @@ local function circumstances(data)
 end
 
 -- Returns what each node lost in one power loss before the failure. If the check shows operations, that is the first
--- one after the last but one began, which is usually the write that was lost. Otherwise it is the last one. If the check
--- blames nodes that have lost files, only these count.
+-- one after the last but one began, which is usually the write that was lost. Otherwise it is the last one. If the
+-- check blames nodes that have lost files, only these count.
 local function losses_before(data, check)
   local all, chosen = common.samples(data, "loss"), {}
   local from = #check.ops > 1 and check.ops[#check.ops - 1].start or math.huge

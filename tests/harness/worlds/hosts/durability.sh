@@ -68,8 +68,10 @@ check_survey() {
     expect_lines "nothing else does" "$no_syncs $other_pages" "is lost"
     expect_lines "flock works" flock excludes
     [ "$world" = local ] || expect_lines "other writes take no time" "$no_syncs" "succeeds quickly"
-    expect_says "$world: the result names a file that lost data" "$out" 'power loss of n1 at .* s: direct lost 1 write, because'
-    expect_says "$world: the report names it" "$(cat runs/*/report.html)" '<code>direct</code></td><td>lost 1 write, because'
+    expect_says "$world: the result names a file that lost data" "$out" \
+        'power loss of n1 at .* s: direct lost 1 write, because'
+    expect_says "$world: the report names it" "$(cat runs/*/report.html)" \
+        '<code>direct</code></td><td>lost 1 write, because'
     run show last --out runs
     expect_says "$world: harrow show names all" "$out" ' s: sync_file_range lost 1 write, because'
 
