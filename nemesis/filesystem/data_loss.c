@@ -108,6 +108,21 @@ static void store_new_data(struct rollback *r, struct change *c) {
         map64_put(&r->missing, page, nullptr);
 }
 
+/* A writeback may cover only some pages of a write. So half of the tears keep the pages on one side of a boundary.
+ * Returns whether this one did. */
+static bool tear_between_pages(struct rollback *r, struct disk_write w) {
+    struct prng *p = &r->filesystem->prng;
+    uint64_t end = w.offset + w.size, first = w.offset / PAGE_BYTES, last = (end - 1) / PAGE_BYTES;
+    if (!has_journal(r->filesystem) || first == last || prng_next(p) >> 63) return false;
+
+    uint64_t cut = prng_between(p, first + 1, last) * PAGE_BYTES;
+    bool keeps_start = prng_next(p) >> 63;
+    w.size = keeps_start ? cut - w.offset : end - cut;
+    w.offset = keeps_start ? w.offset : cut;
+    store_sectors(r, w, DISK_KEPT);
+    return true;
+}
+
 /* Unless a sync has saved it, an overwrite is lost with the new page that it is in. */
 static void store_overwrite(struct rollback *r, struct change *c, bool follows_write) {
     struct disk_write w = write_of(r, c);
@@ -118,6 +133,7 @@ static void store_overwrite(struct rollback *r, struct change *c, bool follows_w
         if (is_missing(r, at)) w.size = at - c->offset;
     if (w.size == 0) c->fate = DISK_DROPPED;
     bool is_direct = c->written_by && !c->in_background; /* it does not pass through a page */
+    if (c->fate == DISK_TORN && !is_direct && tear_between_pages(r, w)) return;
     bool grows = is_direct ? disk_draw_sectors(w, c->fate, &r->filesystem->prng) : store_sectors(r, w, c->fate);
     if (grows && !has_journal(r->filesystem)) c->grows_to = c->offset + c->size;
 }

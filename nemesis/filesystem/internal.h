@@ -97,6 +97,7 @@ struct node { /* a file, folder or link that the kernel knows, or that has unsyn
     uint64_t created_at;        /* the number of the next change after its creation, or 0 */
     uint64_t name_logged_at;    /* btrfs: the number of the next change when it last logged the name without the data */
     _Atomic uint64_t names_changed_at; /* the number after the last change of its names, or of those in it */
+    uint64_t relinked_at;              /* the same without a file's exchanges, which XFS does not log in its inode */
     uint64_t lookups;                  /* the kernel's lookup count; `table` protects this and the next three members */
     uint32_t references;
     uint32_t opens;

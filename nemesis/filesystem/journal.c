@@ -65,7 +65,7 @@ void journal_note_writeback(struct filesystem *f) {
 static bool names_need_commit(const struct filesystem *f, const struct node *n, const struct disk_sync *s) {
     const struct model *m = model_of(f);
     if (n->folder && m->folder_sync_always_commits) return true;
-    if (s->data_only && m->fdatasync_ignores_renames) return n->is_new;
+    if (s->data_only) return m->fdatasync_ignores_renames ? n->is_new : n->relinked_at > f->committed;
     return n->names_changed_at > f->committed;
 }
 

@@ -32,6 +32,7 @@ static void record_name_change(struct filesystem *f, struct name_change c) {
     for (size_t i = 0; i < 4; i++) {
         node_hold(f, c.nodes[i]);
         if (c.nodes[i]) c.nodes[i]->names_changed_at = c.sequence + 1;
+        if (c.nodes[i] && (c.kind != NAME_EXCHANGE || c.nodes[i]->folder)) c.nodes[i]->relinked_at = c.sequence + 1;
     }
     f->name_changes[f->name_changes_count++] = c;
 }

@@ -124,10 +124,14 @@ static void add_new_parent(const struct filesystem *f, struct map64 *saved, cons
         note_name(saved, parent, OWN_NAMES, TAKEN);
 }
 
-/* Adds what a durable change depends on: the older names of its files, and whatever emptied a removed folder. */
+/* Adds what a durable change depends on: the older names of its files, and whatever emptied a removed folder. The
+ * sync of one file of an exchange does not save the folders of the other. */
 static void add_dependencies(const struct filesystem *f, struct map64 *saved, const struct name_change *c) {
-    if (c->kind != NAME_REMOVE) add_new_parent(f, saved, name_change_folder(c), name_change_name(c));
-    if (c->kind == NAME_EXCHANGE) add_new_parent(f, saved, c->folder, c->name);
+    bool is_exchange = c->kind == NAME_EXCHANGE, has_both = !is_exchange || c->is_in_log;
+    if (c->kind != NAME_REMOVE && (has_both || !partial_sync_has_logged(f, c->replaced)))
+        add_new_parent(f, saved, name_change_folder(c), name_change_name(c));
+    if (is_exchange && (has_both || !partial_sync_has_logged(f, c->child)))
+        add_new_parent(f, saved, c->folder, c->name);
     note_name(saved, c->to_folder, c->to, TAKEN);
     if (c->leftover != LEFTOVER_SOURCE) {
         note_name(saved, c->folder, c->name, c->kind == NAME_CREATE || c->kind == NAME_EXCHANGE ? TAKEN : FREED);
