@@ -231,4 +231,7 @@ return {
 --| With `folder_sync`, a power loss can destroy synced transactions, because ZooKeeper does not sync the directory of a
 --| new log (compare ZOOKEEPER-2003). That cannot happen on ext4, XFS or btrfs.
 --|
+--| If a write fails while a node begins a new log, the log has no header. The node then exits at each start with an
+--| `EOFException`. This is [ZOOKEEPER-2332](https://github.com/apache/zookeeper/pull/2141), which later versions fix.
+--|
 --| After the last fault, the system has 30 s to recover.
