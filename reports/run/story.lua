@@ -58,12 +58,20 @@ local function losses_before(data, check)
   return of_blamed[1] and of_blamed or all
 end
 
--- Names the most telling of those losses: synced data first, then names, then unsynced data. Otherwise, the latest.
+-- A node that cannot start often names the file in the end of its log, which the check quotes.
+local function is_named(file, check)
+  local name = file:match("[^/]*$"):gsub("%p", "%%%0")
+  return (" " .. check.detail .. " "):find("[%s/\"']" .. name .. "[%s:,\"']") ~= nil
+end
+
+-- Names the most telling of those losses: synced data or a file that the check names, then names, then unsynced data.
+-- Otherwise, the latest.
 function story.losses(data, check)
   local shown = {}
   for i, loss in ipairs(losses_before(data, check)) do
     local rank = LOSS_RANKS[loss.value.change or "data"]
-    if rank then table.insert(shown, { loss = loss, rank = loss.value.was_synced and 0 or rank, index = i }) end
+    if rank and (loss.value.was_synced or is_named(loss.value.file, check)) then rank = 0 end
+    if rank then table.insert(shown, { loss = loss, rank = rank, index = i }) end
   end
   table.sort(shown, function(a, b)
     if a.rank ~= b.rank then return a.rank < b.rank end

@@ -14,10 +14,11 @@ local habits = {
   epoch = { "echo 2 >tmp; sync tmp; mv tmp epoch; echo 2 >>log; sync log", "grep -q 2 epoch" },
   overwrite = { "echo 2 >tmp; sync tmp; mv tmp epoch; echo 2 1<>log; sync -d log", "grep -q 2 epoch" },
   replace = { "echo 2 >tmp; mv tmp epoch; sleep 0.05; mkdir d; sync .", "test -s epoch" },
+  many = { "echo 1 | tee one two state.db; sync .", "test -s state.db || ! echo cannot read ./state.db" },
   member = { "mkdir member; echo 1 >member/wal; sync member/wal member", "test -s member/wal" },
 }
 return { doc = "a test", open = function() return true end, operations = { read = function() return ok(nil) end },
-  settings = { habit = { "checkpoint", "quiet", "epoch", "overwrite", "replace", "member" } },
+  settings = { habit = { "checkpoint", "quiet", "epoch", "overwrite", "replace", "many", "member" } },
   node = function(cluster)
     local first, later = table.unpack(habits[cluster.settings.habit])
     return { argv = { "sh", "-c", ([[rm -f ready
@@ -77,6 +78,10 @@ check_findings() {
     run explain last --json
     expect_json "explain says where it fails" 0 \
         '[.filesystems[] | [.name, .fails, .runs]] == [["ext4", true, 1], ["xfs", true, 1], ["btrfs", false, 8]]'
+
+    try many --no-report
+    expect_says "of many lost files, the reason has the one that the node complains of" "$(xargs <<<"${out#*why}")" \
+        'on ext4, state.db lost 1 write'
 
     try member --set folder_sync=true --json
     expect_json "synced data that only folder_sync loses is marked" 1 \
