@@ -68,7 +68,9 @@ enum kind_trait {
 #define FAULT_DISK_FILES (UINT32_C(2048) << FAULT_KINDS)
 /* Reads and writes themselves can wait, and not only syncs. */
 #define FAULT_CALL_DELAYS (UINT32_C(4096) << FAULT_KINDS)
-#define FAULT_CAPABILITIES_END (UINT64_C(8192) << FAULT_KINDS)
+/* A fault can strike at a step of a real process's I/O (io_steps.h). */
+#define FAULT_IO_STEPS (UINT32_C(8192) << FAULT_KINDS)
+#define FAULT_CAPABILITIES_END (UINT64_C(16384) << FAULT_KINDS)
 static_assert(FAULT_CAPABILITIES_END <= UINT64_C(1) << 32, "the needs of a fault are a mask of 32 bits");
 /* The capabilities for which a run needs dynamic names; see base/cluster/host_names.h. */
 #define FAULT_DYNAMIC_NAMES (UINT32_C(1) << FAULT_DNS | FAULT_DROPS_NAMES | FAULT_MOVES)

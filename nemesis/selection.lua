@@ -272,7 +272,7 @@ end
 --| @function Cluster:await(moment, who?) -> integer
 --| Waits until a node reaches a [moment](hunts.md#moments), and returns that node. The selector `"there"` then
 --| means that node.
---| @arg moment string -- a name that `harrow moments TARGET` lists
+--| @arg moment string -- a name that `harrow moments TARGET` lists, or a step such as `"before sync 2"`
 --| @arg who Who = "all" -- the nodes to watch for the moment
 --| @example cluster:kill("leader")
 --| cluster:await("a leader was elected")

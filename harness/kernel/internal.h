@@ -4,6 +4,7 @@
  *   start.c     starts a program
  *   turns.c     runs one thread until it waits; follows fork and exec
  *   syscalls.c  dispatches system calls by syscalls.def
+ *   io_steps.c  holds a thread at a step of I/O, for a nemesis
  *   poll.c      poll, select and epoll, on descriptors of all parts
  *   proc.c      /proc and /sys, which show the state of all parts
  */
@@ -18,6 +19,11 @@ bool program_await_exec(struct thread *t);
 
 /* syscalls.c */
 void syscall_dispatch(struct thread *t); /* runs the handler */
+
+/* io_steps.c: these come before the handler, in this order, and after it. */
+void io_steps_intercept(struct thread *t);
+bool io_steps_hold_before(struct thread *t); /* returns whether the thread waits */
+void io_steps_hold_after(struct thread *t);
 
 /* proc.c */
 /* Replaces the descriptor `fd`, which the thread has just opened, if it is a file of /proc or /sys that we

@@ -34,6 +34,7 @@
 #include "nemesis/capture.h"
 #include "nemesis/fault.h"
 #include "nemesis/filter.h"
+#include "nemesis/io_steps.h"
 #include "nemesis/streams/streams.h"
 
 #define KERNEL_HOSTS_MAX ENDPOINTS_MAX
@@ -60,6 +61,9 @@ struct kernel_events {
     bool (*on_idle)(void *ctx);
     void (*on_step)(void *ctx, uint8_t host); /* it has run, all programs wait, and time will pass; may be NULL */
     void (*on_thread_stop)(void *ctx);        /* the running thread has stopped at a system call; may be NULL */
+    /* A node's program is at a step that kernel_watch_io_steps has named. If this returns true, its thread is held
+     * until the timers of this instant have run. */
+    bool (*on_io_step)(void *ctx, uint8_t host, struct io_step step);
     /* harrow may have delayed a thread of the host from that time until now. May be NULL. */
     void (*on_delay)(void *ctx, uint8_t host, uint64_t from_ns);
     /* A main process has exited; status as from waitpid. */
@@ -164,6 +168,7 @@ void kernel_set_power(struct kernel *k, uint8_t host, bool on);
 void kernel_wake(struct kernel *k, uint8_t host); /* the caller has read or written a pipe of the host */
 void kernel_pause(struct kernel *k, uint8_t host, bool paused);
 void kernel_pause_programs(struct kernel *k, uint8_t host, uint32_t numbers); /* and resumes the others */
+void kernel_watch_io_steps(struct kernel *k, uint32_t steps);                 /* a set of io_step_bit */
 void kernel_end_hanging_syncs(struct kernel *k, uint8_t host); /* those for which on_sync gave DISK_HANG_NS or more */
 void kernel_set_clock(struct kernel *k, uint8_t host, struct clock_condition c);
 /* The programs with each number add their own offset to the host's wall clock. */

@@ -88,8 +88,12 @@ static void run_handler(struct thread *t) {
 
 void syscall_dispatch(struct thread *t) {
     if (t->program->needs_watching) program_watch_io(t);
+    if (t->k->watched_io_steps) io_steps_intercept(t);
     t->k->tracer->unsupported = nullptr;
-    if (!pace_before_call(t) && !preempt_at_call(t)) run_handler(t);
+    if (!pace_before_call(t) && !preempt_at_call(t) && !io_steps_hold_before(t)) {
+        run_handler(t);
+        io_steps_hold_after(t);
+    }
     findings_on_call(t);
     if (t->state != THREAD_WAITING && t->in_call) syscall_finish(t);
     if (t->state != THREAD_WAITING || t->schedule->wait != WAIT_DESCRIPTORS) thread_close_copies(t);

@@ -27,6 +27,7 @@ static struct program *fork_program(const struct program *parent, pid_t pid) {
     p->is_go = parent->is_go;
     p->watches_io = parent->watches_io;
     p->watches_close = parent->watches_close;
+    p->watches_names = parent->watches_names;
     p->schedule->signalfd_signals = parent->schedule->signalfd_signals;
     p->parent_pid = parent->pid;
     memcpy(p->name, parent->name, sizeof p->name);

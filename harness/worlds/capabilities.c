@@ -59,7 +59,7 @@ static const char *lacks_message_names(const struct target *t, enum backend b) {
 
 static const char *lacks_moments(const struct target *t, enum backend b) {
     if (b == BACKEND_SIMULATOR || target_moments(t, (const char *[LOG_PATTERNS_MAX]){})) return nullptr;
-    return "use a bundled protocol in the simulator, or logs.moments in the target file";
+    return "use a step of I/O such as \"after sync\", logs.moments in the target file, or the simulator";
 }
 
 static const char *lacks_restore(const struct target *t, enum backend b) {
@@ -115,6 +115,11 @@ static const char *lacks_syncs(enum backend b) {
     return backend_is_real_time(b) && lacks_fuse(b) ? process_syncs_unavailable() : nullptr;
 }
 
+/* In real time, the disks and the switch see the steps. */
+static const char *lacks_step_watch(enum backend b) {
+    return backend_is_real_time(b) ? lacks_fuse(b) : nullptr;
+}
+
 const struct capability capabilities[] = {
     {CAPABILITY(MAELSTROM), "a node program", "maelstrom", ANYWHERE, lacks_maelstrom},
     {CAPABILITY(ORDER), "ranges, revisions or leases", nullptr, ANYWHERE, lacks_order},
@@ -146,6 +151,7 @@ const struct capability capabilities[] = {
     {FAULT_CORRUPTION, "corrupted messages", nullptr, ANYWHERE, lacks_checksums},
     {FAULT_AIMED, "faults aimed at messages", nullptr, ANYWHERE, lacks_message_names},
     {FAULT_MOMENTS, "faults aimed at moments", nullptr, ANYWHERE, lacks_moments},
+    {FAULT_IO_STEPS, "faults aimed at steps of I/O", "io_steps", KERNEL | LOCAL, .machine_lacks = lacks_step_watch},
     {FAULT_SETTINGS, "restarts with another build or other settings", nullptr, PROCESSES},
     {FAULT_NEW_CLUSTER, "restores into a new cluster", "restore", ONE_MACHINE, lacks_restore},
 #define OPERATION(constant, recorded, name, ...)                                                                       \

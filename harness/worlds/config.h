@@ -8,6 +8,7 @@
 #include "nemesis/capture.h"
 #include "nemesis/fault.h"
 #include "nemesis/filesystem/type.h"
+#include "nemesis/io_steps.h"
 
 #define REGION_NAME_MAX 32
 #define SCENARIO_CLIENTS_MAX 4096u

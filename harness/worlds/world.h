@@ -254,7 +254,7 @@ struct world_ops {
     /* Adds the world's final counts to the history as SAMPLE_LINK samples. May be NULL. */
     void (*add_final_samples)(struct world *w);
     /* Wakes the caller once, when one of the nodes reaches `moment` (see `harrow moments`). Returns -1 for an
-     * unknown moment. Only worlds with the capability FAULT_MOMENTS support this call. */
+     * unknown moment. It needs the capability FAULT_MOMENTS, or for a step of I/O, FAULT_IO_STEPS. */
     int (*wake_at_moment)(struct world *w, const char *moment, uint32_t nodes, uint64_t tag, struct error *e);
     /* Returns the latest digest of a node, and goes on asking for digests. Only for a target with `has_digest`. */
     void (*digest)(struct world *w, uint8_t node, struct node_digest *out);

@@ -15,6 +15,7 @@
 #include "base/json.h"
 #include "nemesis/disk_faults.h"
 #include "nemesis/filesystem/type.h"
+#include "nemesis/io_steps.h"
 
 struct filesystem;
 
@@ -52,6 +53,12 @@ void filesystem_add_container(struct filesystem *f, const char *name, ino_t uts_
 bool filesystem_has_read_faults(struct filesystem *f); /* for any file */
 /* Drops what programs have read from the page cache, so that read faults reach their next reads. */
 void filesystem_expire_reads(struct filesystem *f);
+
+/* In real time: has `report` called at these steps, on any thread; it must not block. If it returns true, the call then
+ * waits for filesystem_release_step, which releases the calls in the order of their reports. */
+void filesystem_watch_steps(struct filesystem *f, uint32_t steps, bool (*report)(void *ctx, struct io_step step),
+                            void *ctx);
+void filesystem_release_step(struct filesystem *f);
 
 struct disk_sync { /* a sync that has begun; it needs no cleanup if it never ends */
     enum { SYNC_NOTHING, SYNC_FILE, SYNC_DISK } scope;

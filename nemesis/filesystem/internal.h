@@ -228,7 +228,7 @@ struct filesystem {
     uint64_t next_id;
 
     pthread_mutex_t state;  /* protects the members below */
-    pthread_cond_t woken;   /* signalled when `stopping` is set */
+    pthread_cond_t woken;   /* signalled when `stopping` is set, or a step is released */
     bool stopping, closing; /* the power is off; the workers are ending */
     struct worker workers[WORKERS_MAX];
     size_t workers_count, workers_idle;
@@ -237,6 +237,12 @@ struct filesystem {
     struct disk_condition of_some_files; /* the sum of the active rules */
     _Atomic bool has_active_rules;       /* it may be read without the lock */
     bool defers_hangs;                   /* see finish_change */
+    struct {
+        _Atomic uint32_t watched; /* it may be read without the lock */
+        bool (*report)(void *ctx, struct io_step step);
+        void *ctx;
+        uint64_t reported, released;
+    } steps; /* see filesystem_watch_steps */
     struct file_rule *rules;
     size_t rules_count, rules_capacity;
     struct known_container *containers;

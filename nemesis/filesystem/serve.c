@@ -15,6 +15,7 @@
 #define CACHE_TIMEOUT_S 1e9
 #define READ_BYTES_MAX ((size_t)1 << 20)
 #define KILL_POLL_NS (10 * NS_PER_MS) /* how often a waiting request checks whether its process was killed */
+constexpr uint64_t STEP_HOLD_MAX_NS = 10 * NS_PER_S; /* in case the nemesis waits for the process that is held */
 
 static struct filesystem *filesystem_of(fuse_req_t request) {
     return fuse_req_userdata(request);
@@ -55,29 +56,67 @@ static uint64_t delay_now(fuse_req_t request, const struct node *n, delay_getter
     return delay_of(&c);
 }
 
+/* Waits a little, but not beyond due_ns. Returns false if the process is killed. Needs the lock `state`. */
+static bool wait_briefly(fuse_req_t request, uint64_t due_ns) {
+    struct filesystem *f = filesystem_of(request);
+    if (fuse_req_interrupted(request)) {
+        pthread_mutex_unlock(&f->state);
+        bool killed = is_killed(caller_of(request));
+        pthread_mutex_lock(&f->state);
+        if (killed) return false;
+    }
+    uint64_t until = smaller_of(monotonic_ns() + KILL_POLL_NS, due_ns);
+    struct timespec t = {(time_t)(until / NS_PER_S), (long)(until % NS_PER_S)};
+    pthread_cond_clockwait(&f->woken, &f->state, CLOCK_MONOTONIC, &t);
+    return true;
+}
+
 /* Waits for duration_ns from start_ns on. If the disk hangs, waits until the file's delay no longer says so. Returns
  * false if the process is killed or the power is cut first. */
 static bool wait_for(fuse_req_t request, const struct node *n, uint64_t start_ns, uint64_t duration_ns,
                      delay_getter *delay_of) {
     struct filesystem *f = filesystem_of(request);
-    bool aborted = false, hangs = duration_ns >= DISK_HANG_NS;
+    bool hangs = duration_ns >= DISK_HANG_NS;
     uint64_t due_ns = hangs ? UINT64_MAX : start_ns + duration_ns;
     pthread_mutex_lock(&f->state);
-    for (;;) {
-        uint64_t now = monotonic_ns(), until = now + KILL_POLL_NS < due_ns ? now + KILL_POLL_NS : due_ns;
-        aborted = f->stopping;
-        if (aborted || now >= due_ns || (hangs && delay_now(request, n, delay_of) < DISK_HANG_NS)) break;
-        if (fuse_req_interrupted(request)) {
-            pthread_mutex_unlock(&f->state);
-            aborted = is_killed(caller_of(request));
-            pthread_mutex_lock(&f->state);
-            if (aborted) break;
-        }
-        struct timespec t = {(time_t)(until / NS_PER_S), (long)(until % NS_PER_S)};
-        pthread_cond_clockwait(&f->woken, &f->state, CLOCK_MONOTONIC, &t);
-    }
+    bool goes_on = !f->stopping;
+    while (goes_on && monotonic_ns() < due_ns && !(hangs && delay_now(request, n, delay_of) < DISK_HANG_NS))
+        goes_on = wait_briefly(request, due_ns) && !f->stopping;
     pthread_mutex_unlock(&f->state);
-    return !aborted;
+    return goes_on;
+}
+
+void filesystem_watch_steps(struct filesystem *f, uint32_t steps, bool (*report)(void *ctx, struct io_step step),
+                            void *ctx) {
+    pthread_mutex_lock(&f->state);
+    f->steps.report = report;
+    f->steps.ctx = ctx;
+    f->steps.watched = steps;
+    pthread_mutex_unlock(&f->state);
+}
+
+void filesystem_release_step(struct filesystem *f) {
+    pthread_mutex_lock(&f->state);
+    f->steps.released++;
+    pthread_cond_broadcast(&f->woken);
+    pthread_mutex_unlock(&f->state);
+}
+
+/* Reports a step if it is watched, and waits for its release. A loss of power does not end the wait, or the process
+ * could go on until it is killed. Returns EIO if it is killed before the step, which must then have no effect. After
+ * the step, the call must succeed, or the kernel's cache of names would be wrong. */
+static int pass_step(fuse_req_t request, enum io_kind kind, bool is_after) {
+    struct filesystem *f = filesystem_of(request);
+    struct io_step step = {kind, is_after};
+    if (!(f->steps.watched & io_step_bit(step))) return 0;
+
+    uint64_t due_ns = monotonic_ns() + STEP_HOLD_MAX_NS;
+    pthread_mutex_lock(&f->state);
+    uint64_t number = f->steps.report(f->steps.ctx, step) ? ++f->steps.reported : 0;
+    bool goes_on = true;
+    while (goes_on && f->steps.released < number && monotonic_ns() < due_ns) goes_on = wait_briefly(request, due_ns);
+    pthread_mutex_unlock(&f->state);
+    return goes_on || is_after ? 0 : EIO;
 }
 
 /* Reads the delay and counts it under one lock. So when a fault has ended, all calls that it delays are counted. */
@@ -160,18 +199,27 @@ static void on_link(fuse_req_t request, fuse_ino_t of, fuse_ino_t parent, const 
     make_entry(request, parent, name, (struct new_entry){.kind = MAKE_LINK, .of = node_in(request, of)});
 }
 
+static void remove_entry(fuse_req_t request, fuse_ino_t parent, const char *name, bool is_folder) {
+    int error = pass_step(request, IO_UNLINK, false);
+    if (!error) error = names_remove(filesystem_of(request), node_in(request, parent), name, is_folder);
+    fuse_reply_err(request, error ? error : pass_step(request, IO_UNLINK, true));
+}
+
 static void on_unlink(fuse_req_t request, fuse_ino_t parent, const char *name) {
-    fuse_reply_err(request, names_remove(filesystem_of(request), node_in(request, parent), name, false));
+    remove_entry(request, parent, name, false);
 }
 
 static void on_rmdir(fuse_req_t request, fuse_ino_t parent, const char *name) {
-    fuse_reply_err(request, names_remove(filesystem_of(request), node_in(request, parent), name, true));
+    remove_entry(request, parent, name, true);
 }
 
 static void on_rename(fuse_req_t request, fuse_ino_t parent, const char *name, fuse_ino_t to_parent, const char *to,
                       unsigned flags) {
-    fuse_reply_err(request, names_rename(filesystem_of(request), node_in(request, parent), name,
-                                         node_in(request, to_parent), to, flags));
+    int error = pass_step(request, IO_RENAME, false);
+    if (!error)
+        error = names_rename(filesystem_of(request), node_in(request, parent), name, node_in(request, to_parent), to,
+                             flags);
+    fuse_reply_err(request, error ? error : pass_step(request, IO_RENAME, true));
 }
 
 static void on_readlink(fuse_req_t request, fuse_ino_t number) {
@@ -399,6 +447,7 @@ static int sync_backing(struct filesystem *f, struct node *n) {
 static void on_fsync(fuse_req_t request, fuse_ino_t number, int data_only, struct fuse_file_info *file) {
     struct filesystem *f = filesystem_of(request);
     struct node *n = node_in(request, number);
+    if (reply_if_error(request, pass_step(request, IO_SYNC, false))) return;
     uint64_t start_ns = monotonic_ns();
     struct disk_sync s;
     int error = 0;
@@ -408,7 +457,7 @@ static void on_fsync(fuse_req_t request, fuse_ino_t number, int data_only, struc
             error = EIO;
         if (!error) error = filesystem_end_sync(f, &s);
     }
-    fuse_reply_err(request, error);
+    fuse_reply_err(request, error ? error : pass_step(request, IO_SYNC, true));
 }
 
 static struct folder_handle *folder_handle_of(const struct fuse_file_info *file) {

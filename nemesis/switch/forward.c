@@ -74,12 +74,20 @@ static struct bytes corrupted_copy(struct net_switch *s, struct bytes frame, str
     return bytes_of(s->scratch, frame.size);
 }
 
-/* The frame is IPv4, and has a whole header. */
-static bool is_call(struct bytes frame) {
+/* Returns whether the frame is UDP, or TCP with just these flags among those of `mask`. It is IPv4, and has a whole
+ * header. */
+static bool is_udp_or_has_flags(struct bytes frame, uint8_t mask, uint8_t flags) {
     const uint8_t *ip = frame.data + ETHERNET_HEADER_BYTES;
     size_t flags_at = ETHERNET_HEADER_BYTES + (ip[0] & 15u) * 4u + offsetof(struct tcphdr, th_flags);
     if (ip[9] != IPPROTO_TCP) return ip[9] == IPPROTO_UDP;
-    return flags_at < frame.size && (frame.data[flags_at] & (TH_SYN | TH_ACK)) == TH_SYN;
+    return flags_at < frame.size && (frame.data[flags_at] & mask) == flags;
+}
+
+void switch_watch_sends(struct net_switch *s, void (*on_send)(void *ctx, uint8_t from), void *ctx) {
+    switch_lock(s);
+    s->on_send = on_send;
+    s->on_send_ctx = ctx;
+    switch_unlock(s);
 }
 
 static void forward_frame(struct net_switch *s, uint8_t from, uint8_t to, struct bytes frame, uint64_t arrival_ns,
@@ -89,7 +97,10 @@ static void forward_frame(struct net_switch *s, uint8_t from, uint8_t to, struct
     struct link_condition c = l->condition;
     struct link_queue *lane = &l->lane;
     n->offered++;
-    n->calls += is_call(frame);
+    n->calls += is_udp_or_has_flags(frame, TH_SYN | TH_ACK, TH_SYN);
+    bool is_between_nodes = from < switch_nodes(s) && to < switch_nodes(s);
+    if (s->on_send && is_between_nodes && is_udp_or_has_flags(frame, TH_PUSH, TH_PUSH))
+        s->on_send(s->on_send_ctx, from);
     uint64_t rules = l->plain | l->filtered;
     if (l->filtered) rules = rules_match(s, from, to, frame, &c, &lane);
     bool reset = c.reset_ns && reset_if_old(s, from, to, frame, c.reset_ns);

@@ -127,6 +127,8 @@ struct net_switch {
 
     void (*send_packet)(void *ctx, uint8_t to, struct bytes packet);
     void *send_packet_ctx;
+    void (*on_send)(void *ctx, uint8_t from);
+    void *on_send_ctx;
 
     struct histogram delayed; /* lateness of the delayed frames */
     uint64_t frames, kernel_dropped, overflowed, inject_failed, tunnel_dropped;

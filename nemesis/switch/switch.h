@@ -80,6 +80,10 @@ void switch_begin_stream_fault(struct net_switch *s, const struct fault_spec *sp
 struct stream_outcome switch_end_stream_fault(struct net_switch *s, const struct fault_spec *spec);
 void switch_set_twins(struct net_switch *s, const struct twins *twins); /* keeps a copy; also needs one machine */
 
+/* Has `on_send` called for each UDP datagram and each end of a TCP write between two nodes, after the rules were
+ * applied to it. It runs on the switch's thread with the switch locked, and must not block. NULL ends that. */
+void switch_watch_sends(struct net_switch *s, void (*on_send)(void *ctx, uint8_t from), void *ctx);
+
 /* A packet is a frame with a header, on its way to the switch of the endpoint `to`. `send` is called on any thread with
  * the switch locked, and must not block. Without it (NULL), frames to remote endpoints are dropped. */
 #define SWITCH_PACKET_BYTES_MAX 2064u

@@ -27,6 +27,7 @@ struct kernel {
     struct prng prngs[KERNEL_HOSTS_MAX]; /* for random_fill */
     struct network network;              /* the namespaces of the hosts; this thread stays in its fabric */
     struct confinement *confinements[KERNEL_HOSTS_MAX];
+    uint32_t watched_io_steps;
     bool halted; /* a FINDING_STANDSTILL has ended the run */
     void (*line)(void *ctx, const char *text);
     void *line_ctx;

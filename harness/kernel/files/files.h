@@ -52,6 +52,7 @@ bool is_program_log(const struct thread *t, const struct statx *st);
 /* syncs.c */
 void sync_finish(struct thread *t);
 /* Like syscall_execute_as, for a write to the file or its fsync. If the call syncs, the thread then waits. */
+bool write_syncs(int copy, enum syscall_number call, uint64_t flags); /* `flags` are those of pwritev2 */
 int64_t file_execute_as(struct thread *t, int copy, enum syscall_number call, const uint64_t args[6]);
 void file_on_write(struct thread *t, int copy); /* handles a write to a regular file */
 

@@ -124,7 +124,7 @@ void handle_msync(struct thread *t) {
     }
 }
 
-static bool write_syncs(int copy, enum syscall_number call, uint64_t flags) {
+bool write_syncs(int copy, enum syscall_number call, uint64_t flags) {
     bool asks = call == CALL_pwritev2 && flags & (RWF_SYNC | RWF_DSYNC);
     return asks || fcntl(copy, F_GETFL) & O_DSYNC; /* O_SYNC includes this flag */
 }

@@ -25,6 +25,7 @@ bool network_read_sockets(struct kernel *k); /* reads what programs wrote, and s
 
 /* sockets.c */
 bool is_tcp_socket(const struct kernel *k, uint64_t inode);
+bool socket_leads_to_node(const struct kernel *k, int copy); /* by TCP to another one; or it is a UDP socket */
 bool socket_corrects_broken_pipe(struct thread *t); /* at a SIGPIPE; returns true if the thread must not get it */
 /* Handles a read or write on a socket if the descriptor itself would not give the answer of TCP or UDP. */
 bool socket_answers_io(struct thread *t, int copy, uint64_t inode, bool writes, uint64_t flags);

@@ -33,6 +33,13 @@ struct socket *socket_of(const struct kernel *k, int copy) {
     return socket_find(k, inode_of(copy));
 }
 
+bool socket_leads_to_node(const struct kernel *k, int copy) {
+    const struct socket *s = socket_of(k, copy);
+    if (!s) return is_udp_socket(copy);
+    return s->state == SOCKET_CONNECTED && s->remote_host != HOST_NONE && s->remote_host != s->host &&
+           !is_caller_host(k, s->remote_host);
+}
+
 bool is_tcp_socket(const struct kernel *k, uint64_t inode) {
     return socket_find(k, inode);
 }

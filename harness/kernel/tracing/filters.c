@@ -75,7 +75,7 @@ static const struct exception {
 static struct filter {
     struct sock_filter code[BPF_MAXINSNS];
     struct sock_fprog program;
-} base_filter, io_filter, close_filter;
+} base_filter, io_filter, close_filter, names_filter;
 
 static int add_base_rules(scmp_filter_ctx filter) {
     int failed = 0;
@@ -103,6 +103,13 @@ static int add_close_rule(scmp_filter_ctx filter) {
     return seccomp_rule_add(filter, STOP, CALL_close, 0);
 }
 
+static int add_names_rules(scmp_filter_ctx filter) {
+    static const int calls[] = {CALL_rename, CALL_renameat, CALL_renameat2, CALL_unlink, CALL_unlinkat, CALL_rmdir};
+    int failed = 0;
+    for (size_t i = 0; i < COUNT(calls); i++) failed |= seccomp_rule_add(filter, STOP, calls[i], 0);
+    return failed;
+}
+
 static bool build(struct filter *f, uint32_t default_action, int (*add_rules)(scmp_filter_ctx filter)) {
     if (f->program.len) return true;
     f->program.filter = f->code;
@@ -114,7 +121,7 @@ static bool build(struct filter *f, uint32_t default_action, int (*add_rules)(sc
 
 int filters_prepare(struct error *e) {
     if (build(&base_filter, STOP, add_base_rules) && build(&io_filter, SCMP_ACT_ALLOW, add_io_rules) &&
-        build(&close_filter, SCMP_ACT_ALLOW, add_close_rule))
+        build(&close_filter, SCMP_ACT_ALLOW, add_close_rule) && build(&names_filter, SCMP_ACT_ALLOW, add_names_rules))
         return 0;
     return error_set(e, "cannot build the system call filter (libseccomp)");
 }
@@ -141,6 +148,10 @@ void program_watch_io(struct thread *t) {
 
 void program_watch_close(struct thread *t) {
     add_filter(t, &close_filter, &t->program->watches_close, "calls of close");
+}
+
+void program_watch_names(struct thread *t) {
+    add_filter(t, &names_filter, &t->program->watches_names, "renames and removals");
 }
 
 void handle_pipe(struct thread *t) {

@@ -38,6 +38,7 @@ void syscall_begin(struct thread *t, bool at_entry) {
     t->wake = WAKE_NONE;
     t->deadline = (struct deadline){BASE_NEVER};
     t->progress = t->key = t->awaited_signals = 0;
+    t->io_step.is_known = false;
 }
 
 int64_t syscall_result(const struct thread *t) {

@@ -105,6 +105,11 @@ struct thread {
     struct pollfd *descriptors; /* the copies that it polls */
     size_t descriptors_count, descriptors_capacity;
 
+    struct {
+        bool is_known;
+        enum io_kind kind;
+    } io_step; /* of the current call; see io_steps.c */
+
     struct running_sync {
         bool running; /* the call is a sync that has begun; sync_finish runs in place of its handler */
         int64_t result;
@@ -159,7 +164,7 @@ struct program {             /* one traced process */
     uint64_t known_epolls; /* bit n: a descriptor whose number is n modulo 64 was accepted by epoll_wait */
     bool watches_io;       /* the calls of the class WATCHED are intercepted */
     bool needs_watching;   /* they must be, from the next call on */
-    bool watches_close;
+    bool watches_close, watches_names;
     struct watched_mapping *watched;
     size_t watched_count;
     struct trap_handling { /* as the program has set it for SIGTRAP */
@@ -246,6 +251,7 @@ bool is_interrupted_result(int64_t result);
 /* filters.c */
 void program_watch_io(struct thread *t);    /* intercepts the WATCHED calls from now on; use it before answering */
 void program_watch_close(struct thread *t); /* the same for close */
+void program_watch_names(struct thread *t); /* and for the calls that rename or remove a file */
 [[nodiscard]] int filters_prepare(struct error *e);
 int filter_install(void); /* in a new process, just before exec */
 

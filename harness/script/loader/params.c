@@ -128,6 +128,7 @@ static int given_text(lua_State *L) {
  *| - `"stream_faults"`: [faults of HTTP and TCP streams](faults.md#http-and-tcp-streams) work.
  *| - `"file_faults"`: disk faults can [name files](faults.md#faults-of-some-files).
  *| - `"call_delays"`: `disk.slow` can delay only reads, or only writes.
+ *| - `"io_steps"`: a fault can await a step of I/O, such as `"after rename"`.
  *| - `"dns_faults"`: it declares `uses_names`, and harrow can disturb its lookups.
  *| - `"new_address"`: `process.move` works on some of its nodes.
  *| - `"twins"`: `process.twin` works, whether or not the target tolerates it.

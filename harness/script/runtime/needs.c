@@ -48,8 +48,12 @@ static int add_declaration(lua_State *L, struct declaration more) {
     return 1;
 }
 
-static uint32_t needs_of_field(const char *name) {
-    if (strcmp(name, "when") == 0) return FAULT_MOMENTS;
+uint32_t needs_of_moment(const char *moment) {
+    return io_step_parse(moment, &(struct io_step){}) ? FAULT_IO_STEPS : FAULT_MOMENTS;
+}
+
+static uint32_t needs_of_field(const char *name, const char *text) {
+    if (strcmp(name, "when") == 0) return needs_of_moment(text);
     if (strcmp(name, "corrupt") == 0 || strcmp(name, "damage") == 0) return FAULT_CORRUPTION;
     EACH_FAULT_FIELD(row)
         if (row->needs && strcmp(row->name, name) == 0) return row->needs;
@@ -70,7 +74,7 @@ static int core_declare(lua_State *L) {
         bool is_set = lua_type(L, -1) == LUA_TNUMBER ? lua_tonumber(L, -1) != 0 : lua_toboolean(L, -1);
         if (!is_set || lua_type(L, -2) != LUA_TSTRING) continue;
         const char *name = lua_tostring(L, -2);
-        d.needs |= needs_of_field(name);
+        d.needs |= needs_of_field(name, lua_type(L, -1) == LUA_TSTRING ? lua_tostring(L, -1) : "");
         if (kind == FAULT_DISK && strcmp(name, "file") == 0) d.needs |= FAULT_DISK_FILES;
         d.has_timeline |= strcmp(name, "at") == 0;
         d.only_reacts |= strcmp(name, "reacts") == 0;

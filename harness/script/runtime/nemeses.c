@@ -338,7 +338,7 @@ static int core_await(lua_State *L) {
     struct error e;
     if (!fields_string(&f, "moment", &n->moment.name))
         script_fail(L, "await: name a moment; `harrow moments` lists them");
-    needs_require(L, FAULT_MOMENTS, "await");
+    needs_require(L, needs_of_moment(n->moment.name), "await");
     if (s->world->ops->wake_at_moment(s->world, n->moment.name, core_nodes_field(&f),
                                       SCRIPT_TAG | (uint64_t)(n - s->nemeses.slots), &e))
         script_fail(L, "%s", e.text);

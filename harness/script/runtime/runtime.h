@@ -26,6 +26,7 @@ void needs_ask(lua_State *L, uint32_t needs);
 void needs_ask_pod_slots(lua_State *L, const struct fault_spec *spec); /* the same, if this fault needs them */
 /* Raises an error about `subject` unless the run has them. */
 void needs_require(lua_State *L, uint32_t needs, const char *subject);
+uint32_t needs_of_moment(const char *moment);                 /* the capability that a wait for it needs */
 bool would_get_spares(const struct scenario *k);              /* if its run started again for a membership change */
 void needs_note_unknown_node(lua_State *L, lua_Integer node); /* before that error, since it may mean a spare slot */
 

@@ -291,6 +291,7 @@ static void free_world(struct world *w) {
     if (c->driver_state) c->driver->close(c);
     if (c->host) c->host->ops->free(c->host);
     inside_close(c);
+    free(c->step_waiters.list);
     notes_free(&w->caveats.notes);
     free(c->world.activity.disks.list);
     json_decref(w->caveats.later_targets);
@@ -342,6 +343,7 @@ int cluster_open_host(struct cluster *c, host_maker *make_host, struct error *e)
                              on_output,
                              add_output,
                              .on_crash = on_program_crash,
+                             .on_io_step = io_steps_on_step,
                              .slots = c->world.slots};
     c->host = make_host(&user, e);
     if (c->world.caller.observers.stops) c->world.caller.observers.stops->host = c->host;

@@ -674,19 +674,23 @@ int inside_wake_at_moment(struct world *w, const char *moment, uint32_t nodes, u
     struct inside *in = c->inside;
     struct history *h = w->caller.history;
     const char *name = c->target->name;
-    if (!has_moment(c->target, moment) && c->target->routed)
+    bool is_step = io_step_parse(moment, &(struct io_step){}), is_known = is_step || has_moment(c->target, moment);
+    if (!is_known && c->target->routed)
         return error_set(e,
                          "%s has no moment \"%s\"; write \"" EVENT_SENDS "TYPE\", \"" EVENT_GETS "TYPE\", \"" EVENT_LOGS
                          "TEXT\", or one that `harrow moments %s` lists",
                          name, moment, name);
-    if (!has_moment(c->target, moment))
-        return error_set(e, "%s has no moment \"%s\" in its field `logs`; `harrow moments %s` lists them", name, moment,
-                         name);
+    if (!is_known)
+        return error_set(e,
+                         "%s has no moment \"%s\" in its field `logs`; `harrow moments %s` lists them, and `harrow "
+                         "help io-steps` the steps of I/O",
+                         name, moment, name);
     inside_read(c); /* earlier lines must not wake this nemesis */
     history_moment(h, moment, 0);
+    struct moment_waiter waiter = {history_text(h, history_intern(h, moment)), nodes, tag};
+    if (is_step) return io_steps_await(c, waiter, e);
     ARRAY_ROOM(in->waiters.list, in->waiters.count, in->waiters.capacity);
-    in->waiters.list[in->waiters.count++] =
-        (struct moment_waiter){history_text(h, history_intern(h, moment)), nodes, tag};
+    in->waiters.list[in->waiters.count++] = waiter;
     if (!in->timer_set) set_timer(c);
     return 0;
 }

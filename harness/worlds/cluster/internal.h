@@ -164,6 +164,12 @@ enum cluster_timer {
     TIMER_NAMES
 };
 
+struct step_waiter { /* a nemesis that waits for the nth such step of one node */
+    struct moment_waiter waiter;
+    struct io_step step;
+    uint32_t nth, seen[NODES_MAX];
+};
+
 struct cluster {
     struct world world;
     struct world_config config;
@@ -172,6 +178,10 @@ struct cluster {
     const struct driver *driver;
     void *driver_state;
     mode_t users_umask;
+    struct {
+        struct step_waiter *list;
+        size_t count, capacity;
+    } step_waiters;
     struct inside *inside;                /* NULL unless the target is a third party's */
     struct crash_names *names[NODES_MAX]; /* NULL until there is something to name */
     struct log_times *log_times;          /* NULL if nobody wants the lines */
@@ -393,3 +403,7 @@ void metrics_begin(struct cluster *c);  /* call it at time 0 */
 void metrics_read(struct cluster *c);   /* adds the new points to world.activity */
 void metrics_finish(struct cluster *c); /* warns of what was not recorded */
 void metrics_close(struct cluster *c);  /* call it before the driver closes */
+
+/* io_steps.c */
+[[nodiscard]] int io_steps_await(struct cluster *c, struct moment_waiter waiter, struct error *e);
+bool io_steps_on_step(void *cluster, uint8_t slot, struct io_step step); /* for host_user.on_io_step */

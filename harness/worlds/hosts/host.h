@@ -46,6 +46,9 @@ struct host_user { /* the run that a host serves; the host owns none of these */
     /* Reports the crash of a program's descendant. A host that sees stacks also reports that of the program itself,
      * before its exit. May be NULL. */
     void (*on_crash)(void *ctx, uint8_t node, uint8_t program, const struct process_crash *crash);
+    /* Reports a step that host_ops.watch_io_steps has named. Returns true if it has set a timer for this instant. The
+     * host then holds the call until that timer has run. */
+    bool (*on_io_step)(void *ctx, uint8_t node, struct io_step step);
     /* NULL unless pods have extra slots. The host's operations then take the numbers of pods, but its own members and
      * these callbacks count in slots. */
     const struct pod_slots *slots;
@@ -110,6 +113,9 @@ struct host_ops {
     struct fault_evidence (*count)(struct host *h, uint8_t node, const struct fault_spec *spec, bool at_end);
     /* Returns the totals of a node's disk. NULL if the host calls world_note_disk itself. */
     struct disk_counters (*count_disk)(struct host *h, uint8_t node);
+
+    /* Replaces the set of the steps of I/O that it reports, on all nodes. It needs the capability FAULT_IO_STEPS. */
+    int (*watch_io_steps)(struct host *h, uint32_t steps, struct error *e);
 
     /* Selects the network endpoint from which later connections and calls of the target file are made. */
     void (*enter)(struct host *h, uint8_t endpoint);

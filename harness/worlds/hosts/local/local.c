@@ -77,6 +77,7 @@ static void run_until(struct host *h, uint64_t until_ns, const bool *stop) {
                 local_mark_late(h, item.time_ns - l->start_ns, now - l->start_ns, now - item.time_ns, 0);
             h->user.on_timer(h->user.ctx, item.payload);
         }
+        local_release_io_steps(l);
         if (l->start_ns) lateness_poll(l, now - l->start_ns);
         if (*stop || now >= until_ns) return;
         run_loop_once(l, next && next->time_ns < until_ns ? next->time_ns : until_ns);
@@ -97,9 +98,8 @@ static void enter_endpoint(struct host *h, uint8_t endpoint) {
     assert(!failed && "a namespace that is held can be entered");
 }
 
-/* Calls `on_readable`, with `data` in the handle, whenever fd is readable. The handle must be zeroed. */
-static int watch_descriptor(struct local *l, uv_poll_t *poll, int fd, uv_poll_cb on_readable, void *data,
-                            struct error *e) {
+int local_watch_descriptor(struct local *l, uv_poll_t *poll, int fd, uv_poll_cb on_readable, void *data,
+                           struct error *e) {
     int rc = uv_poll_init(&l->loop, poll, fd);
     poll->data = data;
     if (rc == 0) rc = uv_poll_start(poll, UV_READABLE, on_readable);
@@ -114,7 +114,7 @@ static void on_calls(uv_poll_t *poll, int status, int events) {
 
 static int watch_calls(struct host *h, int fd, struct error *e) {
     struct local *l = local_of(h);
-    if (fd >= 0) return watch_descriptor(l, &l->calls, fd, on_calls, l, e);
+    if (fd >= 0) return local_watch_descriptor(l, &l->calls, fd, on_calls, l, e);
     return uv_is_active((uv_handle_t *)&l->calls) ? uv_poll_stop(&l->calls) : 0;
 }
 
@@ -198,6 +198,7 @@ static void free_host(struct host *h) {
     host_free_names(h);
     published_free(l->published);
     if (l->timer_fd >= 0) close(l->timer_fd);
+    for (size_t i = 0; l->io_steps.is_open && i < 2; i++) close(l->io_steps.pipe[i]);
     heap_free(&l->timers);
     map64_free(&l->waited_ns);
     free(l->path);
@@ -289,7 +290,8 @@ static int local_spawn(struct host *h, uint8_t node, const struct host_program *
     free_options(&o);
     if (!started->process) return -1;
     started->exit_watch = xcalloc(1, sizeof *started->exit_watch);
-    if (watch_descriptor(l, started->exit_watch, process_fd(started->process), on_process_exit, &l->node[node], e) == 0)
+    if (local_watch_descriptor(l, started->exit_watch, process_fd(started->process), on_process_exit, &l->node[node],
+                               e) == 0)
         return 0;
     free_process(&l->node[node], started);
     return -1;
@@ -332,6 +334,7 @@ static const struct host_ops local_ops = {
     .apply = local_apply_condition,
     .count = local_evidence,
     .count_disk = local_count_disk,
+    .watch_io_steps = local_watch_io_steps,
     .enter = enter_endpoint,
     .watch_calls = watch_calls,
     .callees = counters_callees,
@@ -345,7 +348,7 @@ static int make_event_loop(struct local *l, struct error *e) {
     channel_hub_init(&l->hub, &l->loop);
     l->timer_fd = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
     if (l->timer_fd < 0) return error_set(e, "timerfd_create: %s", strerror(errno));
-    return watch_descriptor(l, &l->timer, l->timer_fd, on_timer_fd, l, e);
+    return local_watch_descriptor(l, &l->timer, l->timer_fd, on_timer_fd, l, e);
 }
 
 /* Creates the network and the switch, and leaves this thread in the clients' network namespace. Polls of

@@ -2,6 +2,7 @@
  *   local.c         the host: its event loop, network, disks and processes
  *   faults.c        conditions of links, processes, clocks and disks
  *   measurements.c  traffic, syncs, processor time, and the windows in which harrow was late or a node starved
+ *   io_steps.c      passes steps of I/O from the disks and the switch to the event loop
  *   name_servers.c  the sockets of the endpoints' DNS servers
  *   published.c     passes connections to localhost on to the published ports of services
  *   namespaces.c    the mount, PID and network namespaces that enclose the run */
@@ -26,6 +27,7 @@ struct local_node {
         bool paused;
     } program[PROGRAMS_MAX];
     uint32_t silence_rule; /* cuts its links while it has no power; otherwise 0 */
+    uint32_t held_steps;   /* of its disk; see io_steps.c */
     uint64_t ended_cpu_ns; /* this and the next are totals of the node's earlier processes */
     struct disk_counters ended_syncs;
 };
@@ -41,6 +43,11 @@ struct local {
     struct channel_hub hub;
     int timer_fd;
     uv_poll_t timer, calls;
+    struct {
+        bool is_open;
+        int pipe[2];
+        uv_poll_t watch;
+    } io_steps;
     struct heap timers;
     uint64_t sequence;
     struct network network;
@@ -83,6 +90,13 @@ static inline struct local_program *next_program(const struct local_node *n, con
 
 /* local.c */
 void local_poll_nodes(struct local *l); /* call it several times a second */
+/* Calls `on_readable`, with `data` in the handle, whenever fd is readable. The handle must be zeroed. */
+[[nodiscard]] int local_watch_descriptor(struct local *l, uv_poll_t *poll, int fd, uv_poll_cb on_readable, void *data,
+                                         struct error *e);
+
+/* io_steps.c */
+[[nodiscard]] int local_watch_io_steps(struct host *h, uint32_t steps, struct error *e);
+void local_release_io_steps(struct local *l); /* call it after the timers that are due */
 
 /* name_servers.c */
 [[nodiscard]] int name_servers_open(struct local *l,

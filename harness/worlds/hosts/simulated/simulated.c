@@ -78,6 +78,16 @@ static void on_delay(void *ctx, uint8_t host, uint64_t from_ns) {
                           json_pack("{s:I}", "late_ns", (json_int_t)lasted_ns));
 }
 
+static bool on_io_step(void *ctx, uint8_t node, struct io_step step) {
+    const struct host_user *user = &((struct simulated *)ctx)->host.user;
+    return user->on_io_step(user->ctx, node, step);
+}
+
+static int watch_io_steps(struct host *h, uint32_t steps, struct error *e) {
+    kernel_watch_io_steps(simulated_of(h)->kernel, steps);
+    return 0;
+}
+
 static void on_thread_stop(void *ctx) {
     const struct host_user *user = &((struct simulated *)ctx)->host.user;
     flush_logs(ctx);
@@ -322,6 +332,7 @@ static const struct host_ops simulated_ops = {
     .power = set_power,
     .move = move_node,
     .share_address = share_address,
+    .watch_io_steps = watch_io_steps,
     .refuse = simulated_refuse_fault,
     .link = simulated_link_fault,
     .apply = simulated_apply_condition,
@@ -358,6 +369,7 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
                                        .on_time = on_time,
                                        .on_idle = on_idle,
                                        .on_step = on_step,
+                                       .on_io_step = on_io_step,
                                        .on_delay = on_delay,
                                        .on_exit = on_process_exit,
                                        .on_crash = on_crash,
