@@ -58,6 +58,7 @@ const char *const state_field_names[STATE_FIELDS] = {
     [STATE_DURABLE_TERM] = "durable.term",
     [STATE_DURABLE_VOTE] = "durable.vote",
     [STATE_DURABLE_LAST] = "durable.last",
+    [STATE_MEMBERS] = "members",
 };
 
 #define LEADERSHIP (STATE_BIT(ROLE) | STATE_BIT(TERM))
@@ -102,7 +103,24 @@ const char *const state_field_names[STATE_FIELDS] = {
  *| A leader never lowers a match index during its term. The rule needs `role`, `term` and `match`.
  *| @term next_above_match
  *| A leader's next index for a node is above its match index for that node. The rule needs `role`, `term`, `match`
- *| and `next`. */
+ *| and `next`.
+ *| @term quorum_commit
+ *| A leader commits only what a majority of its voters have. The rule needs `role`, `term`, `commit`, `match` and
+ *| `members`.
+ *|
+ *| It applies if the commit index increases while the node leads one term with the same `members`. In a joint
+ *| configuration, the `old_voters` need a majority, too. The leader counts itself if it is a voter. A voter that is
+ *| missing from `match` may have any entry, so report 0 for one that has none. Unless you also keep `monotonic_match`,
+ *| the rule uses only log lines.
+ *| @term voter_elected
+ *| A learner or a removed node is never elected. The rule needs `role`, `term`, `members`, and `commit` or `applied`.
+ *|
+ *| It applies once the node knows that a configuration without its vote is committed. A leader may finish its term.
+ *| @term equal_members
+ *| All reports give the same members for a committed index. The rule needs `members`, and `commit` or `applied`.
+ *|
+ *| A report gives the members for each index from `members.index` up to the lower of `commit` and `applied`. So the
+ *| rule also finds a node that has missed a change, for example with a snapshot. */
 
 /* The rules of Raft are from figures 2 and 3 and section 5.4.2 of Ongaro and Ousterhout, "In Search of an
  * Understandable Consensus Algorithm" (2014). */
@@ -121,6 +139,12 @@ const struct log_rule_row log_rules[LOG_RULES] = {
                               LEADERSHIP | STATE_BIT(COMMIT) | STATE_BIT(COMMIT_TERM)},
     [RULE_MONOTONIC_MATCH] = {"monotonic_match", CAUSE_MATCH_REGRESSION, LEADERSHIP | STATE_BIT(MATCH)},
     [RULE_NEXT_ABOVE_MATCH] = {"next_above_match", CAUSE_NEXT_INDEX, LEADERSHIP | STATE_BIT(MATCH) | STATE_BIT(NEXT)},
+    [RULE_QUORUM_COMMIT] = {"quorum_commit", CAUSE_MINORITY_COMMIT,
+                            LEADERSHIP | STATE_BIT(COMMIT) | STATE_BIT(MATCH) | STATE_BIT(MEMBERS)},
+    [RULE_VOTER_ELECTED] = {"voter_elected", CAUSE_NON_VOTER_ELECTED, LEADERSHIP | STATE_BIT(MEMBERS),
+                            STATE_BIT(COMMIT) | STATE_BIT(APPLIED)},
+    [RULE_EQUAL_MEMBERS] = {"equal_members", CAUSE_CONFLICTING_MEMBERS, STATE_BIT(MEMBERS),
+                            STATE_BIT(COMMIT) | STATE_BIT(APPLIED)},
 };
 
 uint32_t log_rules_named(const char *name) {

@@ -22,16 +22,23 @@ enum state_field {
     STATE_DURABLE_TERM,
     STATE_DURABLE_VOTE,
     STATE_DURABLE_LAST,
+    STATE_MEMBERS,
     STATE_FIELDS
 };
 extern const char *const state_field_names[STATE_FIELDS];
 #define STATE_BIT(field) (1u << STATE_##field)
+
+struct used_members {                      /* the configuration that a node uses */
+    uint64_t index;                        /* of its entry in the log */
+    uint32_t voters, old_voters, learners; /* masks; only a joint configuration has old voters */
+};
 
 struct node_state { /* one report, or a series of equal ones */
     uint64_t from_ns, to_ns;
     uint64_t log;   /* equal for replicas of one log: it stands for the group, the kind of node, and the restores */
     uint64_t epoch; /* indices of different epochs cannot be compared */
     uint64_t term, last, last_term, commit, commit_term, applied, applied_term, hash, durable_term, durable_last;
+    struct used_members members;
     uint32_t given;                    /* mask of enum state_field; the other fields are 0 */
     uint32_t life;                     /* changes whenever one of the node's programs starts */
     uint32_t peers_first, peers_count; /* a part of the list of struct peer_progress */
@@ -53,6 +60,12 @@ static inline bool state_has(const struct node_state *s, uint32_t fields) {
     return (s->given & fields) == fields;
 }
 
+static inline bool have_same_members(const struct node_state *a, const struct node_state *b) {
+    const struct used_members *x = &a->members, *y = &b->members;
+    return a->epoch == b->epoch && x->index == y->index && x->voters == y->voters && x->old_voters == y->old_voters &&
+           x->learners == y->learners;
+}
+
 /* Stored runs contain these numbers, too. */
 enum log_rule {
     RULE_ONE_LEADER,
@@ -66,6 +79,9 @@ enum log_rule {
     RULE_OWN_TERM_COMMIT,
     RULE_MONOTONIC_MATCH,
     RULE_NEXT_ABOVE_MATCH,
+    RULE_QUORUM_COMMIT,
+    RULE_VOTER_ELECTED,
+    RULE_EQUAL_MEMBERS,
     LOG_RULES
 };
 #define EXACT_TERMS_RULES (1u << RULE_ONE_LEADER | 1u << RULE_MONOTONIC_TERM) /* what `exact_terms` stands for */

@@ -33,6 +33,10 @@ static const struct field state_fields[] = {
     {FIELD(node_state, voters, AS_INTEGER)},
     {FIELD(node_state, is_logged, AS_FLAG)},
     {FIELD(node_state, is_repeated, AS_FLAG)},
+    {FIELD(node_state, members.index, AS_INTEGER)},
+    {FIELD(node_state, members.voters, AS_INTEGER)},
+    {FIELD(node_state, members.old_voters, AS_INTEGER)},
+    {FIELD(node_state, members.learners, AS_INTEGER)},
     {},
 };
 static const struct field peer_fields[] = {

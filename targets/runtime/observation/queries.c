@@ -73,7 +73,9 @@ static void read_role(const struct schema_reader *r, void *state) {
  *| @option match table|false -- on a leader, the match index of each node
  *| @option next table|false -- on a leader, the next index of each node
  *| @option durable table|boolean -- `term`, `vote` and `last` as they are on disk, or true if the reported values are
- *|   on disk */
+ *|   on disk
+ *| @option members table|false -- the configuration that it uses: the `index` of its entry, and lists of the `voters`,
+ *|   the `learners`, and in a joint configuration the `old_voters` */
 /* Files pass on what the system answered, so a value of another type counts as absent. */
 static const struct schema_field status_fields[] = {
     {"role", SCHEMA_ANY, .read = read_role},
@@ -92,6 +94,7 @@ static const struct schema_field status_fields[] = {
     {"match"},
     {"next"},
     {"durable"},
+    {"members"},
     {},
 };
 

@@ -171,6 +171,57 @@ static void take_durable(const struct report_reader *r) {
     lua_pop(r->L, 1);
 }
 
+/* Reads a list of nodes. Returns false if that fails, or names a place twice, as with the ids of two incarnations. */
+static bool take_nodes(const struct report_reader *r, const char *name, uint32_t *out) {
+    bool is_list = lua_getfield(r->L, -1, name) == LUA_TTABLE, is_read = is_list || is_none(r->L);
+    if (!is_read) ignore(r, "members", "is not a list of nodes");
+    for (lua_Integer i = 1; is_list && is_read && i <= (lua_Integer)lua_rawlen(r->L, -1); i++) {
+        uint8_t node;
+        lua_rawgeti(r->L, -1, i);
+        is_read = read_node(r, "members", &node) && !(*out >> node & 1);
+        if (is_read)
+            *out |= 1u << node;
+        else
+            ignore(r, "members", "does not name another node");
+        lua_pop(r->L, 1);
+    }
+    lua_pop(r->L, 1);
+    return is_read;
+}
+
+/* Returns whether the table has only the fields of `members`. A misspelt `old_voters` would blame a correct leader. */
+static bool has_only_member_fields(const struct report_reader *r) {
+    static const char *const names[] = {"index", "voters", "old_voters", "learners"};
+    for (lua_pushnil(r->L); lua_next(r->L, -2);) {
+        lua_pop(r->L, 1);
+        bool is_known = false;
+        for (size_t i = 0; i < sizeof names / sizeof *names && lua_type(r->L, -1) == LUA_TSTRING; i++)
+            is_known |= strcmp(lua_tostring(r->L, -1), names[i]) == 0;
+        if (is_known) continue;
+        ignore(r, "members", "is not one of index, voters, old_voters and learners");
+        lua_pop(r->L, 1);
+        return false;
+    }
+    return true;
+}
+
+/* A node that has not joined yet has no voters, and so no members. */
+static void take_members(const struct report_reader *r) {
+    struct used_members m = {};
+    bool is_table = lua_getfield(r->L, -1, "members") == LUA_TTABLE;
+    if (!is_table && !is_none(r->L)) ignore(r, "members", "is not a table with `index` and `voters`");
+    if (is_table && has_only_member_fields(r) && take_nodes(r, "voters", &m.voters) && m.voters &&
+        take_nodes(r, "old_voters", &m.old_voters) && take_nodes(r, "learners", &m.learners)) {
+        lua_getfield(r->L, -1, "index");
+        bool has_index = read_number(r, STATE_MEMBERS, &m.index);
+        lua_pop(r->L, 1);
+        if (has_index) r->out->state.members = m;
+        if (!has_index) ignore(r, "members", "lacks `index`");
+        r->out->state.given |= (uint32_t)has_index << STATE_MEMBERS;
+    }
+    lua_pop(r->L, 1);
+}
+
 void state_report_read(lua_State *L, const struct third_party_cluster *c, const struct services *services,
                        uint32_t node, struct state_report *out) {
     const struct report_reader r = {L, c, services, out};
@@ -190,6 +241,7 @@ void state_report_read(lua_State *L, const struct third_party_cluster *c, const 
     if (take_hash(&r, "hash", &s->hash)) s->given |= STATE_BIT(HASH);
     take_peers(&r);
     take_durable(&r);
+    take_members(&r);
     take_hash(&r, "group", &s->log);
     take_hash(&r, "epoch", &s->epoch);
 }

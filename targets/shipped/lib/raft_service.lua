@@ -90,6 +90,9 @@ local function status(cluster, node)
   for _, part in ipairs { state, type(state.durable) == "table" and state.durable or nil } do
     part.vote = number_of(cluster, part.vote) or part.vote
   end
+  for _, nodes in pairs(type(state.members) == "table" and state.members or {}) do
+    for i, name in ipairs(type(nodes) == "table" and nodes or {}) do nodes[i] = number_of(cluster, name) or name end
+  end
   return state
 end
 

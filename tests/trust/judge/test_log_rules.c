@@ -26,8 +26,10 @@ enum bug {
     LOWERS_COMMIT,
     LOWERS_MATCH,
     CUTS_LOG,
-    BUGS
+    BUGS,
+    COMMITS_ALONE /* the reference has no members, so only this and the correct Raft report theirs */
 };
+constexpr uint32_t MEMBER_RULES = 1u << RULE_QUORUM_COMMIT | 1u << RULE_VOTER_ELECTED | 1u << RULE_EQUAL_MEMBERS;
 
 struct stable {
     uint64_t term, last;
@@ -148,6 +150,7 @@ static void step(struct model *m) {
         n->applied += n->applied < MIN(n->commit, n->now.last);
     } else if (choice < 54 && n->role == ROLE_LEADER && n->now.last < ENTRIES_MAX) {
         n->now.terms[++n->now.last] = n->now.term;
+        if (m->bug == COMMITS_ALONE) n->commit = n->now.last;
     } else if (choice < 114 && n->role == ROLE_LEADER) {
         send_message(m, (struct message){APPENDS, node, peer}, prng_between(&m->r, n->now.last / 2, n->now.last));
     } else if (m->messages_count) {
@@ -198,6 +201,8 @@ static void report(struct model *m, uint8_t node) {
     }
     if (s.life != m->nodes[node].life) return; /* it died before it answered */
     s.given = (1u << STATE_FIELDS) - 1;
+    s.members = (struct used_members){1, first_nodes(NODES)};
+    if (m->bug != NO_BUG && m->bug != COMMITS_ALONE) s.given &= ~STATE_BIT(MEMBERS);
     if (s.vote == NODE_NONE) s.given &= ~STATE_BIT(VOTE);
     if (s.durable_vote == NODE_NONE) s.given &= ~STATE_BIT(DURABLE_VOTE);
     m->states[all->count++] = s;
@@ -352,7 +357,7 @@ static void a_correct_raft_breaks_no_rule(void **state) {
 static void the_judge_finds_planted_bugs_as_the_reference_does(void **state) {
     skip_if_brief();
     static struct model m;
-    const uint32_t all_bugs = (1u << BUGS) - 2, all_rules = log_rules_named("raft");
+    const uint32_t all_bugs = (1u << BUGS) - 2, all_rules = log_rules_named("raft") & ~MEMBER_RULES;
     uint32_t bugs = 0, rules = 0;
     for (uint64_t seed = drawn_options.first_seed;
          seed <= drawn_options.last_seed || bugs != all_bugs || rules != all_rules; seed += 25) {
@@ -366,6 +371,17 @@ static void the_judge_finds_planted_bugs_as_the_reference_does(void **state) {
             rules |= actual;
         }
     }
+}
+
+static void a_leader_that_commits_alone_is_found_in_lines_and_in_answers(void **state) {
+    static struct model m;
+    uint32_t found[2] = {};
+    for (uint64_t seed = 1; seed <= 100; seed++) {
+        run_model(&m, seed, COMMITS_ALONE);
+        found[m.logs] += broken_by_judge(&m, false) >> RULE_QUORUM_COMMIT & 1;
+    }
+    assert_true(found[false] > 0); /* few leaders of this model last for the seven answers that it takes */
+    assert_in_range(found[true], 45, 50);
 }
 
 static void a_service_is_judged_only_by_its_own_rules(void **state) {
@@ -388,6 +404,7 @@ static void a_service_is_judged_only_by_its_own_rules(void **state) {
 int main(int argc, char **argv) {
     drawn_options_parse(argc, argv, 30000);
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_correct_raft_breaks_no_rule),
+                                       cmocka_unit_test(a_leader_that_commits_alone_is_found_in_lines_and_in_answers),
                                        cmocka_unit_test(a_service_is_judged_only_by_its_own_rules),
                                        cmocka_unit_test(the_judge_finds_planted_bugs_as_the_reference_does)};
     return cmocka_run_group_tests(tests, nullptr, nullptr);

@@ -86,6 +86,8 @@ async fn status(service: State<Service>) -> String {
     for (id, last) in metrics.replication.iter().flatten() {
         matched.insert(id.to_string(), last.index().unwrap_or(0).into());
     }
+    let members = &metrics.membership_config;
+    let configs = members.get_joint_config();
     json!({
         "role": role,
         "leader": metrics.current_leader.unwrap_or(0),
@@ -98,6 +100,12 @@ async fn status(service: State<Service>) -> String {
         "applied_term": applied.map(|id| id.leader_id.term),
         "hash": state.data.hash.to_string(),
         "match": matched,
+        "members": {
+            "index": members.log_id().index(),
+            "voters": configs.last(),
+            "old_voters": configs.iter().rev().nth(1),
+            "learners": members.membership().non_write_voter_ids().collect::<Vec<_>>(),
+        },
         "durable": { "term": vote.leader_id.term, "vote": voted_for(&vote) },
     })
     .to_string()

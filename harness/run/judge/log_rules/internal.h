@@ -19,17 +19,21 @@ struct rule_search {
         uint32_t series;                   /* the reports of one source about one log, between two starts of a node */
         bool is_steady;                    /* the node had this term while it read the other fields */
         bool is_role_certain;              /* and also this role */
+        bool has_steady_members;           /* it had these members while it read the other fields */
         /* The highest index that the node knew to be committed before it read the fields; own_rules.c sets it. */
         uint64_t committed;
     } *contexts; /* one for each state */
     uint32_t series_count;
+    uint64_t loses_data_ns[NODES_MAX]; /* from when on a fault may have taken synced data; own_rules.c sets it */
     struct rule_finding found[LOG_RULES];
 };
 
-bool rule_applies(const struct rule_search *s, enum log_rule rule, uint8_t node); /* each service names its own */
+bool rule_applies(const struct rule_search *s, enum log_rule rule, uint8_t node);  /* each service names its own */
+bool rule_is_named(const struct rule_search *s, enum log_rule rule, uint8_t node); /* by the target, too */
 void find_series(struct rule_search *s);
 void check_own_rules(struct rule_search *s);
-void check_joint_rules(struct rule_search *s); /* after check_own_rules */
+void check_joint_rules(struct rule_search *s); /* this and the next come after check_own_rules */
+void check_member_rules(struct rule_search *s);
 
 /* Counts a test of a rule. If it does not hold, keeps the reports and the sentence, unless it was broken earlier. */
 void test_rule(struct rule_search *s, enum log_rule rule, bool holds, const struct node_state *a,

@@ -145,9 +145,40 @@ static void test_later_leaders(struct rule_search *s, struct claims *all) {
     }
 }
 
+/* Some libraries use a configuration when it is in their log, and others only when they have applied it. */
+static uint64_t last_index_of_members(const struct node_state *x) {
+    bool has_both = state_has(x, STATE_BIT(COMMIT) | STATE_BIT(APPLIED));
+    return has_both ? MIN(x->commit, x->applied) : highest_committed(x);
+}
+
+/* A report claims its members for a range of indices. Of the ranges that begin before it, only the one that reaches
+ * furthest is compared: it overlaps all others that overlap the report. No entry has set the members of index 0, so
+ * a node that joins may have any. */
+static void test_members(struct rule_search *s, struct claims *all) {
+    for (size_t i = 0; i < s->count; i++) {
+        const struct node_state *x = &s->states[i];
+        struct claim c = {scope_of_indices(x), x->members.index, last_index_of_members(x), x};
+        if (s->contexts[i].has_steady_members && c.key && c.key <= c.value) add_claim(all, c);
+    }
+    sort_claims(all);
+
+    const struct claim *furthest = all->list;
+    for (size_t i = 1; i < all->count; i++) {
+        const struct claim *c = &all->list[i];
+        const struct used_members *a = &furthest->by->members, *b = &c->by->members;
+        bool overlaps = furthest->scope == c->scope && c->key <= furthest->value;
+        if (overlaps)
+            test_rule(s, RULE_EQUAL_MEMBERS,
+                      a->voters == b->voters && a->old_voters == b->old_voters && a->learners == b->learners,
+                      furthest->by, c->by, "%s and %s have different members at the committed index %lu",
+                      node_name(furthest->by->node).text, node_name(c->by->node).text, c->key);
+        if (!overlaps || c->value > furthest->value) furthest = c;
+    }
+}
+
 void check_joint_rules(struct rule_search *s) {
     static void (*const tests[])(struct rule_search *, struct claims *) = {test_leaders, test_hashes, test_entry_terms,
-                                                                           test_later_leaders};
+                                                                           test_later_leaders, test_members};
     struct claims all = {};
     for (size_t i = 0; i < sizeof tests / sizeof *tests; i++, all.count = 0) tests[i](s, &all);
     free(all.list);

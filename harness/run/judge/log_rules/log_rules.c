@@ -14,6 +14,10 @@ bool rule_applies(const struct rule_search *s, enum log_rule rule, uint8_t node)
     return !service || service->log_rules >> rule & 1;
 }
 
+bool rule_is_named(const struct rule_search *s, enum log_rule rule, uint8_t node) {
+    return s->facts->states.rules >> rule & 1 && rule_applies(s, rule, node);
+}
+
 void test_rule(struct rule_search *s, enum log_rule rule, bool holds, const struct node_state *a,
                const struct node_state *b, const char *format, ...) {
     if (!rule_applies(s, rule, a->node)) return;
@@ -125,6 +129,7 @@ struct rule_results log_rules_check(const struct facts *f) {
     find_series(&s);
     check_own_rules(&s);
     check_joint_rules(&s);
+    check_member_rules(&s);
 
     /* A target may name all rules of its protocol, and report only what some of them need. */
     bool can_tell_leaders = !log_rule_lacks(RULE_ONE_LEADER, states_fields(all));

@@ -5,6 +5,7 @@
  *   series.c       finds the reports that follow each other, and those whose term and role are certain
  *   own_rules.c    the rules that compare a node with its own past
  *   joint_rules.c  the rules that compare nodes with each other
+ *   member_rules.c the rules that compare a node with the members that it uses
  *   state_table.c  prints states as a table
  *
  * No rule assumes that two nodes reported at the same time, or any order between answers to `status` and log lines. */

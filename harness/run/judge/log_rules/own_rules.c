@@ -34,12 +34,14 @@ struct walk {
 
 static void find_forgetting(struct walk *w) {
     const struct facts *f = w->search->facts;
-    for (size_t node = 0; node < NODES_MAX; node++) w->forgets_ns[node] = UINT64_MAX;
+    uint64_t *loses_data_ns = w->search->loses_data_ns;
+    for (size_t node = 0; node < NODES_MAX; node++) loses_data_ns[node] = UINT64_MAX;
     for (size_t i = 0; i < f->exits.deliveries_count; i++) {
         const struct delivery *d = &f->exits.deliveries[i];
         if (d->node < NODES_MAX && (d->kind == DELIVERY_BAD_DATA || d->kind == DELIVERY_FALSE_SYNC))
-            w->forgets_ns[d->node] = MIN(w->forgets_ns[d->node], f->history->faults[d->fault].start_ns);
+            loses_data_ns[d->node] = MIN(loses_data_ns[d->node], f->history->faults[d->fault].start_ns);
     }
+    memcpy(w->forgets_ns, loses_data_ns, sizeof w->forgets_ns);
     for (size_t i = 0; i < f->history->faults_count; i++)
         EACH_PLACE(node, f->scopes[i].changes_members ? f->scopes[i].nodes & first_nodes(NODES_MAX) : 0)
             w->forgets_ns[node] = MIN(w->forgets_ns[node], f->history->faults[i].start_ns);

@@ -14,6 +14,10 @@ static bool agree(const struct node_state *a, const struct node_state *b) {
     return a && (a->given & office) == (b->given & office) && a->role == b->role && a->term == b->term;
 }
 
+static bool agree_on_members(const struct node_state *a, const struct node_state *b) {
+    return a && a->given & b->given & STATE_BIT(MEMBERS) && have_same_members(a, b);
+}
+
 static void find_certain_roles(struct rule_search *s) {
     for (size_t i = 0; i < s->count; i++) {
         struct state_context *next = &s->contexts[i];
@@ -43,6 +47,7 @@ void find_series(struct rule_search *s) {
         uint64_t source = (uint64_t)x->life << 16 | (uint64_t)x->node << 8 | x->is_logged;
         uint64_t *before = map64_put(&latest, hash_mix(x->log, source), &is_new);
         context->is_steady = x->is_logged || x->is_repeated;
+        context->has_steady_members = context->is_steady && state_has(x, STATE_BIT(MEMBERS));
         context->series = is_new ? s->series_count++ : s->contexts[*before].series;
 
         if (!is_new) {
@@ -50,6 +55,8 @@ void find_series(struct rule_search *s) {
             struct state_context *middle = &s->contexts[*before];
             context->previous = &s->states[*before];
             middle->is_steady |= agree(middle->previous, context->previous) && agree(context->previous, x);
+            middle->has_steady_members |=
+                agree_on_members(middle->previous, context->previous) && agree_on_members(context->previous, x);
         }
         *before = i;
     }

@@ -42,6 +42,13 @@ static struct phrase show_peers(const struct facts *f, const struct node_state *
     return out;
 }
 
+static struct phrase show_members(const struct used_members *m) {
+    struct phrase out = show("%lu: %s", m->index, node_names_of(m->voters).text);
+    if (m->old_voters) string_append(out.text, sizeof out.text, "; old %s", node_names_of(m->old_voters).text);
+    if (m->learners) string_append(out.text, sizeof out.text, "; learners %s", node_names_of(m->learners).text);
+    return out;
+}
+
 static struct phrase show_field(const struct facts *f, const struct node_state *x, enum state_field field) {
     if (!(x->given >> field & 1)) return show("-");
     switch (field) {
@@ -52,6 +59,7 @@ static struct phrase show_field(const struct facts *f, const struct node_state *
     case STATE_HASH: return show("#%06lx", x->hash & 0xffffff); /* of the node's text, which is not kept */
     case STATE_MATCH:
     case STATE_NEXT: return show_peers(f, x, field == STATE_MATCH);
+    case STATE_MEMBERS: return show_members(&x->members);
     default: return show("%lu", number_of(x, field));
     }
 }

@@ -28,7 +28,8 @@ static bool is_equal(const struct node_states *all, const struct node_state *a, 
            a->last_term == b->last_term && a->commit == b->commit && a->commit_term == b->commit_term &&
            a->applied == b->applied && a->applied_term == b->applied_term && a->hash == b->hash &&
            a->durable_term == b->durable_term && a->durable_vote == b->durable_vote &&
-           a->durable_last == b->durable_last && a->peers_count == b->peers_count && has_equal_peers(all, a, r);
+           a->durable_last == b->durable_last && have_same_members(a, b) && a->peers_count == b->peers_count &&
+           has_equal_peers(all, a, r);
 }
 
 /* Nodes have the same log if they are of one kind and group, and no backup was restored between their starts. In a

@@ -6,7 +6,8 @@
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 run help cause-ids
-expect_same "the help lists each kind of cause" "$(sed -n 's/|.*//p' "$tree/tests/base/released_causes.txt" | sort)" \
+expect_same "the help lists each kind of cause" \
+    "$(sed -nE 's/^CAUSE\(\w+, "([^"]+)".*/\1/p' "$tree/base/causes.def" | sort)" \
     "$(sed -nE 's/^ *- .([a-z0-9-]+).: .*/\1/p' out.txt | sort)"
 
 can "a target file in simulated time" programs || finish

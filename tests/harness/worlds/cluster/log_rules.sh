@@ -71,6 +71,36 @@ in_a="$leads"', "group": "a", "applied": 9, "hash": "x"'
 logs "$in_a" "$in_a" / "$leads"', "group": "b", "applied": 9, "hash": "y"'
 expect_run "groups have logs of their own" 0 'terms +valid +2 terms'
 
+members() { echo "\"members\": {\"index\": $1, \"voters\": [$2]${3:+, \"$3\": [$4]}}"; }
+commits() { # the members, the match index of n2 and of n3, and the members after the commit, if they change
+    logs "$leads, $1"', "commit": 3, "match": {"n2": 3, "n3": 3}' \
+        "$leads, ${4:-$1}, \"commit\": 4, \"match\": {\"n2\": $2, \"n3\": $3}"
+}
+commits "$(members 1 1,2,3)" 3 4
+expect_run "a leader and one of two followers commit" 0 'log_rules +valid .*quorum_commit'
+commits "$(members 1 1,2 learners 3)" 3 4
+expect_run "but a learner does not count" 1 'committed 4 without a majority of the voters n1.*n2.*1: n1.*learners n3'
+go --json
+expect_same_again "also in the stored run"
+commits "$(members 1 2,3)" 3 4
+expect_run "nor does a leader that is no voter" 1 'committed 4 without a majority of the voters n2.*n3'
+commits "$(members 1 1,3 old_voters 1,2)" 3 4
+expect_run "the old voters need a majority, too" 1 'committed 4 without a majority of the voters n1.*n2'
+commits "$(members 1 1,3)" 3 4 "$(members 5 1,2)"
+expect_run "earlier voters may have committed an entry" 0 'log_rules +valid'
+as_learner=$(members 4 2,3 learners 1)
+logs "\"term\": 4, \"commit\": 4, $as_learner" "$leads, $as_learner"
+expect_run "a learner that is elected" 1 'n1 was elected in term 5, although it knew that it is no voter'
+logs "\"term\": 4, \"commit\": 3, $as_learner" "$leads, $as_learner" "$leads, \"commit\": 4, $as_learner"
+expect_run "but it may have to commit its demotion, and may finish its term" 0 'log_rules +valid .*voter_elected'
+logs "\"applied\": 9, $(members 1 1,2,3)" / "\"applied\": 7, $(members 7 1,2)"
+expect_run "a node that has missed a change" 1 'n1 and n2 have different members at the committed index 7'
+logs "\"commit\": 9, \"applied\": 6, $(members 1 1,2,3)" "\"commit\": 9, \"applied\": 9, $(members 8 1,2)" / \
+    "\"commit\": 6, $(members 7 2,3)" "\"commit\": 9, $(members 7 1,2)"
+expect_run "but a change may be unapplied, uncommitted, or in a snapshot" 0 'log_rules +valid .*equal_members'
+logs '"term": 1' "\"term\": 2, $(members 1 1,3 outgoing 1,2)"
+expect_run "unknown parts of the members are ignored aloud" 0 'ignores .members.: outgoing is not one of index, voters'
+
 restarts() { # state before, state after, fault
     try "sleep 0.2; if [ -n \"\$again\" ]; then say '$2'; say '$2'; else say '$1'; fi" "$raft" \
         "nemesis = function(c) sleep(0.5) c:during(${3:-process.kill(1)}, 0.2) end,"
