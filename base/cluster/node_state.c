@@ -116,6 +116,7 @@ const char *const state_field_names[STATE_FIELDS] = {
  *| A learner or a removed node is never elected. The rule needs `role`, `term`, `members`, and `commit` or `applied`.
  *|
  *| It applies once the node knows that a configuration without its vote is committed. A leader may finish its term.
+ *| Leave the rule out if your library lets a leader hand over to a learner, as openraft does.
  *| @term equal_members
  *| All reports give the same members for a committed index. The rule needs `members`, and `commit` or `applied`.
  *|
