@@ -15,7 +15,8 @@ const char *const io_kind_names[IO_KINDS] = {"sync", "rename", "unlink", "send"}
  *| - `sync`: `fsync`, `fdatasync`, `msync` with `MS_SYNC`, or a write with `O_SYNC` or `O_DSYNC`.
  *| - `rename`: the renaming of a file or directory.
  *| - `unlink`: the removal of a file or directory.
- *| - `send`: a write to a TCP connection with another node, or of a UDP datagram.
+ *| - `send`: a write to a TCP connection with another node, or of a UDP datagram. A node program has
+ *|   [moments of its own](node-programs.md) for its messages.
  *|
  *| harrow holds the thread that makes the call until the nemesis next waits. At `before`, the call has had no effect
  *| yet, so a fault that begins now applies to it. At `after`, it has succeeded, but the program does not know that

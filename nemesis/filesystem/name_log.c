@@ -261,7 +261,7 @@ static void note_reason(const struct filesystem *f, const struct name_change *c)
         if (!n || c->sequence >= n->last_sync.sync.end) continue;
         bool ignores_name = n->last_sync.sync.data_only && m->fdatasync_ignores_renames && !n->is_new;
         bool would_save = n == c->folder || n == c->to_folder || (has_journal(f) && !ignores_name);
-        if (would_save) c->child->name_reason = larger_of(c->child->name_reason, n->last_sync.reason);
+        if (would_save && n->last_sync.reason > c->child->name_reason) c->child->name_reason = n->last_sync.reason;
     }
 }
 

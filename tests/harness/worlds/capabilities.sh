@@ -54,6 +54,7 @@ example() { # NAME OF THE ROW
         echo "time = 3, nemesis = { $(fault 'process.kill(1)')," \
             "$(fault "process.pause(\"there\"), when = \"$moment\"") }"
         ;;
+    'faults aimed at steps of I/O') once 'process.pause("there"), when = "after sync"' ;;
     'restarts with another build or other settings')
         echo "time = 6, nemesis = operator.upgrade { to = \"$setting\", after = 0.1, down = 0.1, pause = 0.1 }"
         ;;

@@ -132,7 +132,7 @@ END
 }
 write_target 'echo $HOSTNAME $(hostname) $(cat /etc/hostname) $(hostname -i)'
 go 4 'nemesis = function(cluster)
-  cluster:sleep(time / 4); cluster:during(process.kill(1, { delete = true }), 0.1) end' 'web web .*web-'
+  sleep(time / 4); cluster:during(process.kill(1, { delete = true }), 0.1) end' 'web web .*web-'
 expect_says "$world: a new pod has its host name everywhere" "$side" \
     '^web web web 10.77.0.1\|(web-[a-z]{5}) \1 \1 10.77.0.1\|$'
 
