@@ -29,8 +29,8 @@ extern const char *const state_field_names[STATE_FIELDS];
 #define STATE_BIT(field) (1u << STATE_##field)
 
 struct used_members {                      /* the configuration that a node uses */
-    uint64_t index;                        /* of its entry in the log */
     uint32_t voters, old_voters, learners; /* masks; only a joint configuration has old voters */
+    uint64_t index;                        /* of its entry in the log */
 };
 
 struct node_state { /* one report, or a series of equal ones */

@@ -201,7 +201,7 @@ static void report(struct model *m, uint8_t node) {
     }
     if (s.life != m->nodes[node].life) return; /* it died before it answered */
     s.given = (1u << STATE_FIELDS) - 1;
-    s.members = (struct used_members){1, first_nodes(NODES)};
+    s.members = (struct used_members){first_nodes(NODES), .index = 1};
     if (m->bug != NO_BUG && m->bug != COMMITS_ALONE) s.given &= ~STATE_BIT(MEMBERS);
     if (s.vote == NODE_NONE) s.given &= ~STATE_BIT(VOTE);
     if (s.durable_vote == NODE_NONE) s.given &= ~STATE_BIT(DURABLE_VOTE);
