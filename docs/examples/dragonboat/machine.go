@@ -2,10 +2,12 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"hash/crc32"
 	"io"
 	"sync"
 
+	"github.com/lni/dragonboat/v4/raftio"
 	sm "github.com/lni/dragonboat/v4/statemachine"
 )
 
@@ -19,10 +21,29 @@ const mismatch = 1 // the result of a change whose key did not have the expected
 
 // machine is the replicated state. A snapshot holds its exported fields.
 type machine struct {
-	lock    sync.Mutex // the library has its own lock, but does not hold it for progress
-	Values  map[string]string
-	Applied uint64 // the index of the last change
-	Hash    uint32 // of all changes so far
+	lock   sync.Mutex // the library has its own lock, but does not hold it for report or LeaderUpdated
+	Values map[string]string
+	progress
+}
+
+type progress struct {
+	Applied   uint64 // the index of the last change
+	Hash      uint32 // of all changes so far
+	restored  bool   // a snapshot has set Applied, and the library may not have taken its members yet
+	sawLeader bool   // until then, a snapshot can only come from the node's own disk
+	installed int    // snapshots from a leader
+}
+
+// LeaderUpdated gets its events in order, but late. So its line must not include the progress.
+func (m *machine) LeaderUpdated(event raftio.LeaderInfo) {
+	m.lock.Lock()
+	defer m.lock.Unlock()
+	m.sawLeader = m.sawLeader || event.LeaderID != raftio.NoLeader
+	fmt.Printf(`{"harrow_state": {"role": %q, "term": %d}}`+"\n", role(event.ReplicaID, event.LeaderID), event.Term)
+}
+
+func (m *machine) logProgress() {
+	fmt.Printf(`{"harrow_state": {"applied": %d, "hash": %d}}`+"\n", m.Applied, m.Hash)
 }
 
 func (m *machine) Update(entry sm.Entry) (sm.Result, error) {
@@ -32,7 +53,8 @@ func (m *machine) Update(entry sm.Entry) (sm.Result, error) {
 	}
 	m.lock.Lock()
 	defer m.lock.Unlock()
-	m.Applied, m.Hash = entry.Index, crc32.Update(m.Hash, crc32.IEEETable, entry.Cmd)
+	m.Applied, m.Hash, m.restored = entry.Index, crc32.Update(m.Hash, crc32.IEEETable, entry.Cmd), false
+	m.logProgress()
 	if len(c.Old) > 0 && c.Old[0] != m.Values[c.Key] {
 		return sm.Result{Value: mismatch}, nil
 	}
@@ -54,13 +76,22 @@ func (m *machine) RecoverFromSnapshot(from io.Reader, _ []sm.SnapshotFile, _ <-c
 	m.lock.Lock()
 	defer m.lock.Unlock()
 	clear(m.Values)
-	return json.Unmarshal(image, m)
+	if err := json.Unmarshal(image, m); err != nil {
+		return err
+	}
+
+	m.restored = true
+	if m.sawLeader {
+		m.installed++
+	}
+	m.logProgress()
+	return nil
 }
 
 func (m *machine) Close() error { return nil }
 
-func (m *machine) progress() (applied uint64, hash uint32) {
+func (m *machine) report() progress {
 	m.lock.Lock()
 	defer m.lock.Unlock()
-	return m.Applied, m.Hash
+	return m.progress
 }

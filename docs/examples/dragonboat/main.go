@@ -10,6 +10,7 @@ import (
 
 	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/config"
+	"github.com/lni/dragonboat/v4/raftio"
 	sm "github.com/lni/dragonboat/v4/statemachine"
 )
 
@@ -42,15 +43,16 @@ func initialMembers() map[uint64]string {
 }
 
 // newHost uses the default log store, Pebble. The default numbers of stores and workers are meant for many shards.
-func newHost(address string) *dragonboat.NodeHost {
+func newHost(address string, listener raftio.IRaftEventListener) *dragonboat.NodeHost {
 	store := config.GetTinyMemLogDBConfig()
 	store.Shards = 1
 	workers := config.EngineConfig{ExecShards: 1, CommitShards: 1, ApplyShards: 1, SnapshotShards: 2, CloseShards: 1}
 	host, err := dragonboat.NewNodeHost(config.NodeHostConfig{
-		NodeHostDir:    "raft",
-		RaftAddress:    address + raftPort,
-		RTTMillisecond: max(1, number(os.Getenv("ELECTION_MS"))/ticksPerElection),
-		Expert:         config.ExpertConfig{LogDB: store, Engine: workers},
+		NodeHostDir:       "raft",
+		RaftAddress:       address + raftPort,
+		RTTMillisecond:    max(1, number(os.Getenv("ELECTION_MS"))/ticksPerElection),
+		Expert:            config.ExpertConfig{LogDB: store, Engine: workers},
+		RaftEventListener: listener,
 	})
 	check(err)
 	return host
@@ -58,11 +60,12 @@ func newHost(address string) *dragonboat.NodeHost {
 
 func main() {
 	address, members, snapshots := os.Getenv("ADDRESS"), initialMembers(), number(os.Getenv("SNAPSHOTS"))
+	state := &machine{Values: map[string]string{}}
 	s := &service{
-		host:       newHost(address),
+		host:       newHost(address, state),
 		id:         number(os.Getenv("ID")),
 		localReads: os.Getenv("READS") == "local",
-		state:      &machine{Values: map[string]string{}},
+		state:      state,
 	}
 
 	joins := len(members) == 0

@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"maps"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -14,8 +16,12 @@ import (
 	"github.com/lni/dragonboat/v4"
 )
 
-// A request to the library needs a deadline. A client that gives up earlier also ends its request.
-const requestTimeout = 5 * time.Second
+const requestTimeout = 5 * time.Second // a request to the library needs a deadline
+
+// untilResult passes its deadline on, but never ends. A call with it returns only when the library has a result.
+type untilResult struct{ context.Context }
+
+func (untilResult) Done() <-chan struct{} { return nil }
 
 var errMismatch = errors.New("the value differs")
 
@@ -30,6 +36,7 @@ type service struct {
 	localReads bool
 	state      *machine
 	membership atomic.Pointer[dragonboat.Membership] // the last one that this node has read
+	unanswered atomic.Int64                          // reads and writes that wait for the library
 }
 
 // handler returns the body of the answer: nil, a string, or a value to send as JSON.
@@ -88,7 +95,9 @@ func (s *service) get(r *http.Request) (any, error) {
 	if s.localReads {
 		return s.host.StaleRead(shard, r.URL.Query().Get("name"))
 	}
-	return s.host.SyncRead(r.Context(), shard, r.URL.Query().Get("name"))
+	s.unanswered.Add(1)
+	defer s.unanswered.Add(-1)
+	return s.host.SyncRead(untilResult{r.Context()}, shard, r.URL.Query().Get("name"))
 }
 
 func (s *service) put(r *http.Request) (any, error) {
@@ -97,11 +106,20 @@ func (s *service) put(r *http.Request) (any, error) {
 		return nil, err
 	}
 	entry, _ := json.Marshal(change{r.URL.Query().Get("name"), string(value), r.URL.Query()["old"]})
-	result, err := s.host.SyncPropose(r.Context(), s.host.GetNoOPSession(shard), entry)
+	s.unanswered.Add(1)
+	defer s.unanswered.Add(-1)
+	result, err := s.host.SyncPropose(untilResult{r.Context()}, s.host.GetNoOPSession(shard), entry)
 	if result.Value == mismatch {
 		return nil, errMismatch
 	}
 	return nil, err
+}
+
+func role(id, leader uint64) string {
+	if id == leader {
+		return "leader"
+	}
+	return "follower"
 }
 
 // status lacks the vote and the commit index, because the library does not publish their current values.
@@ -115,24 +133,35 @@ func (s *service) status(*http.Request) (any, error) {
 		return nil, dragonboat.ErrShardNotReady
 	}
 
-	role := "follower"
-	if leader == s.id {
-		role = "leader"
-	}
-	applied, hash := s.state.progress()
-	appliedTerm, _ := entries.Term(applied) // 0 if the entry has been compacted
+	state := s.state.report()
+	appliedTerm, _ := entries.Term(state.Applied) // 0 if the entry has been compacted
 	_, last := entries.GetRange()
-	return map[string]any{
-		"role": role, "leader": leader, "term": term, "last": last,
-		"applied": applied, "applied_term": appliedTerm, "hash": hash,
-	}, nil
+	status := map[string]any{
+		"role": role(s.id, leader), "leader": leader, "term": term, "last": last,
+		"applied": state.Applied, "applied_term": appliedTerm, "hash": state.Hash,
+		"snapshots_installed": state.installed, "unanswered": s.unanswered.Load(),
+	}
+	// The members are read last, so that they are not older than the role or the applied index.
+	if index, voters := s.voters(); index > 0 && !state.restored {
+		status["members"] = map[string]any{"index": index, "voters": voters}
+	}
+	return status, nil
+}
+
+// voters returns the last configuration that this node has applied, or the index 0. It lacks the learners.
+func (s *service) voters() (index uint64, ids []uint64) {
+	shards := s.host.GetNodeHostInfo(dragonboat.NodeHostInfoOption{SkipLogInfo: true}).ShardInfoList
+	if len(shards) == 0 {
+		return 0, nil
+	}
+	return shards[0].ConfigChangeIndex, slices.Sorted(maps.Keys(shards[0].Replicas))
 }
 
 // members asks the library only after a change. Its answer takes a round of heartbeats, and harrow asks all the time.
 func (s *service) members(r *http.Request) (any, error) {
-	shards := s.host.GetNodeHostInfo(dragonboat.NodeHostInfoOption{SkipLogInfo: true}).ShardInfoList
+	index, _ := s.voters()
 	known := s.membership.Load()
-	if known == nil || len(shards) == 0 || known.ConfigChangeID < shards[0].ConfigChangeIndex {
+	if known == nil || index == 0 || known.ConfigChangeID < index {
 		var err error
 		if known, err = s.host.SyncGetShardMembership(r.Context(), shard); err != nil {
 			return nil, err
