@@ -1,5 +1,6 @@
 //! The HTTP requests that harrow sends. Status 503 says that a request had no effect, and 500 that it may have one.
 
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use axum::Router;
@@ -8,13 +9,12 @@ use axum::http::StatusCode;
 use axum::routing::{get, post};
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ClientWriteError, RaftError};
-use openraft::type_config::alias::VoteOf;
-use openraft::{BasicNode, ChangeMembers, LogIdOptionExt, ReadPolicy, ServerState};
+use openraft::{BasicNode, ChangeMembers, LogIdOptionExt, ReadPolicy};
 use serde::Deserialize;
-use serde_json::{Map, json};
+use serde_json::json;
 
-use crate::machine::{Machine, Put};
-use crate::{Raft, Types};
+use crate::machine::{Machine, Put, SNAPSHOTS_INSTALLED};
+use crate::{Raft, report};
 
 pub const PORT: u16 = 8080;
 
@@ -23,6 +23,8 @@ type Reply<T = ()> = Result<T, Failure>;
 
 const NOT_LEADER: Failure = (StatusCode::SERVICE_UNAVAILABLE, "not the leader");
 const STOPPED: Failure = (StatusCode::INTERNAL_SERVER_ERROR, "openraft has stopped");
+
+static UNANSWERED: AtomicU64 = AtomicU64::new(0);
 
 #[derive(Clone)]
 pub struct Service {
@@ -44,6 +46,17 @@ pub fn routes(service: Service) -> Router {
         .with_state(service)
 }
 
+/// Counts a request until openraft answers it. It waits in a task of its own, which outlives the client's connection.
+async fn counted<T: Send + 'static>(request: impl Future<Output = T> + Send + 'static) -> T {
+    let task = tokio::spawn(async {
+        UNANSWERED.fetch_add(1, Relaxed);
+        let result = request.await;
+        UNANSWERED.fetch_sub(1, Relaxed);
+        result
+    });
+    task.await.expect("a panic aborts the process")
+}
+
 #[derive(Deserialize)]
 struct Key {
     name: String,
@@ -52,14 +65,16 @@ struct Key {
 
 async fn read(service: State<Service>, key: Query<Key>) -> Reply<String> {
     if !service.local_reads {
-        let confirmed = service.raft.ensure_linearizable(ReadPolicy::ReadIndex).await;
+        let raft = service.raft.clone();
+        let confirmed = counted(async move { raft.ensure_linearizable(ReadPolicy::ReadIndex).await }).await;
         confirmed.map_err(|_| (StatusCode::SERVICE_UNAVAILABLE, "not a confirmed leader"))?;
     }
     Ok(service.machine.state().data.get(&key.name).to_owned())
 }
 
 async fn write(service: State<Service>, Query(key): Query<Key>, value: String) -> Reply {
-    match service.raft.client_write(Put { key: key.name, value, old: key.old }).await {
+    let put = Put { key: key.name, value, old: key.old };
+    match counted(async move { service.raft.client_write(put).await }).await {
         Ok(response) if response.data => Ok(()),
         Ok(_) => Err((StatusCode::PRECONDITION_FAILED, "the key has another value")),
         Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => Err(NOT_LEADER),
@@ -68,47 +83,16 @@ async fn write(service: State<Service>, Query(key): Query<Key>, value: String) -
     }
 }
 
-/// Once a node knows the leader of a term, openraft stores that leader in place of the node's own vote.
-fn voted_for(vote: &VoteOf<Types>) -> Option<u64> {
-    (vote.leader_id.term > 0 && !vote.committed).then_some(vote.leader_id.voted_for)
-}
-
 async fn status(service: State<Service>) -> String {
     let metrics = service.raft.metrics().borrow_watched().clone();
-    let state = service.machine.state();
-    let (vote, commit, applied) = (metrics.vote, metrics.local_committed, state.meta.last_log_id);
-    let role = match metrics.state {
-        ServerState::Leader => "leader",
-        ServerState::Candidate => "candidate",
-        _ => "follower",
-    };
-    let mut matched = Map::new();
-    for (id, last) in metrics.replication.iter().flatten() {
-        matched.insert(id.to_string(), last.index().unwrap_or(0).into());
-    }
-    let members = &metrics.membership_config;
-    let configs = members.get_joint_config();
-    json!({
-        "role": role,
-        "leader": metrics.current_leader.unwrap_or(0),
-        "term": metrics.current_term,
-        "vote": voted_for(&vote).filter(|_| vote.leader_id.term == metrics.current_term),
-        "last": metrics.last_log_index,
-        "commit": commit.index(),
-        "commit_term": commit.map(|id| id.leader_id.term),
-        "applied": applied.index().unwrap_or(0), // without an index, harrow could not tell that this node is behind
-        "applied_term": applied.map(|id| id.leader_id.term),
-        "hash": state.data.hash.to_string(),
-        "match": matched,
-        "members": {
-            "index": members.log_id().index(),
-            "voters": configs.last(),
-            "old_voters": configs.iter().rev().nth(1),
-            "learners": members.membership().non_write_voter_ids().collect::<Vec<_>>(),
-        },
-        "durable": { "term": vote.leader_id.term, "vote": voted_for(&vote) },
-    })
-    .to_string()
+    let mut status = report::consensus(&metrics);
+    service.machine.state().describe(&mut status);
+    status["leader"] = json!(metrics.current_leader.unwrap_or(0));
+    status["last"] = json!(metrics.last_log_index);
+    status["durable"] = report::durable(&metrics.vote);
+    status["snapshots_installed"] = json!(SNAPSHOTS_INSTALLED.load(Relaxed));
+    status["unanswered"] = json!(UNANSWERED.load(Relaxed));
+    status.to_string()
 }
 
 async fn members(service: State<Service>) -> Reply<String> {

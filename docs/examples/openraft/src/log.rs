@@ -11,8 +11,9 @@ use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::type_config::alias::{EntryOf, LogIdOf, VoteOf};
 use openraft::{LogIdOptionExt, LogState, RaftLogReader};
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 
-use crate::Types;
+use crate::{Types, report};
 
 const JOURNAL: &str = "journal";
 
@@ -123,7 +124,9 @@ impl RaftLogStorage<Types> for Log {
     }
 
     async fn save_vote(&mut self, vote: &VoteOf<Types>) -> io::Result<()> {
-        self.write(vec![Record::Vote(*vote)])
+        self.write(vec![Record::Vote(*vote)])?;
+        report::print(json!({ "durable": report::durable(vote) }));
+        Ok(())
     }
 
     async fn append<I>(&mut self, entries: I, flushed: IOFlushed<Types>) -> io::Result<()>

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::{fmt, io};
 
@@ -10,11 +11,14 @@ use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::type_config::alias::{EntryOf, LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf};
 use openraft::{EntryPayload, RaftSnapshotBuilder, Snapshot, StoredMembership};
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
-use crate::Types;
 use crate::log::{json_line, read_file, replace_file};
+use crate::{Types, report};
 
 const SNAPSHOT: &str = "snapshot";
+
+pub static SNAPSHOTS_INSTALLED: AtomicU64 = AtomicU64::new(0);
 
 /// Stores `value`. With `old`, it does so only if the key has that value.
 #[derive(Clone, Debug, Hash, Serialize, Deserialize)]
@@ -34,7 +38,7 @@ impl fmt::Display for Put {
 pub struct Data {
     values: BTreeMap<String, String>,
     /// Covers every applied `Put`, so that harrow can compare the nodes.
-    pub hash: u64,
+    hash: u64,
 }
 
 impl Data {
@@ -70,6 +74,19 @@ impl State {
             EntryPayload::Blank => {}
         }
         true
+    }
+
+    /// Adds the state machine's fields to a report. Without an index, harrow could not tell that a new node is behind.
+    pub fn describe(&self, report: &mut Value) {
+        report["applied"] = json!(self.meta.last_log_id.map_or(0, |id| id.index));
+        report["applied_term"] = json!(self.meta.last_log_id.map(|id| id.leader_id.term));
+        report["hash"] = json!(self.data.hash.to_string());
+    }
+
+    fn print(&self) {
+        let mut line = json!({});
+        self.describe(&mut line);
+        report::print(line);
     }
 
     fn load() -> io::Result<Option<Self>> {
@@ -129,6 +146,7 @@ impl RaftStateMachine<Types> for Machine {
                 responder.send(stored);
             }
         }
+        self.state().print();
         Ok(())
     }
 
@@ -140,6 +158,8 @@ impl RaftStateMachine<Types> for Machine {
         let (mut state, new) = (self.state(), State { meta: meta.clone(), data });
         new.save()?;
         *state = new;
+        state.print();
+        SNAPSHOTS_INSTALLED.fetch_add(1, Relaxed);
         Ok(())
     }
 

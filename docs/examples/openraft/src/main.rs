@@ -4,6 +4,7 @@ mod api;
 mod log;
 mod machine;
 mod peers;
+mod report;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::{env, error::Error, sync::Arc, time::Duration};
@@ -72,6 +73,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let (id, address) = (variable("ID").parse()?, variable("ADDRESS"));
     let (log, machine) = (log::Log::open()?, machine::Machine::open()?);
     let raft = Raft::new(id, Arc::new(config()?), peers::Network, log, machine.clone()).await?;
+    tokio::spawn(report::watch(raft.clone()));
     bootstrap(&raft).await?;
 
     let peers = TcpListener::bind((address.as_str(), peers::PORT)).await?;
