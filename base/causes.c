@@ -109,6 +109,17 @@ struct cause_text cause_label(const char *id) {
     return out;
 }
 
+bool cause_matches(const char *id, const char *wanted) {
+    size_t size = strlen(wanted);
+    if (strncmp(id, wanted, size) != 0) return false;
+    if (!id[size]) return true;
+
+    struct parsed_id p = parse(wanted);
+    bool names_request = p.kind == CAUSE_NODE_UNAVAILABLE || p.kind == CAUSE_CLUSTER_UNAVAILABLE;
+    if (!p.slash || !(names_request || p.kind == CAUSE_FAILED_FINAL_READS) || id[size] != ':') return false;
+    return !*p.end || (names_request && !strchr(cause_detail(wanted), ':')); /* an answer may have a colon, too */
+}
+
 bool cause_is_named_in(const char *id, const char *text) {
     struct parsed_id p = parse(id);
     const char *check = p.slash;

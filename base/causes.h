@@ -39,6 +39,9 @@ const char *cause_title(const char *id);
 const char *cause_detail(const char *id);                 /* "" if there is none */
 struct cause_text cause_label(const char *id);            /* for people: "linearizable/stale-read (Stale read)" */
 bool cause_is_named_in(const char *id, const char *text); /* whether the text contains the id's "CHECK/KIND" */
+/* Whether a failure with this id has the wanted cause. The id of an outage may end with the leader's answer, which a
+ * cause from an earlier release lacks. */
+bool cause_matches(const char *id, const char *wanted);
 
 /* Runs and regression tests of 0.6.0 have no ids, but *wordings* such as "linearizable: a read returned an old value".
  * Returns the id of such a stored cause. Any other text stays as it is. */

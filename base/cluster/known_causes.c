@@ -1,6 +1,7 @@
 /* Compares the names of failures with the entries of `known`, whatever the line numbers in them. */
 #include "base/cluster/known_causes.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/causes.h"
@@ -17,6 +18,16 @@ static bool entry_matches(const char *entry, const char *name) {
     return matches;
 }
 
+/* A label is an id with its title, as harrow prints it. */
+static bool label_matches(const char *entry, const char *id) {
+    for (const char *title = entry; *id && (title = strstr(title, " (")); title++) {
+        char wanted[CAUSE_BYTES];
+        snprintf(wanted, sizeof wanted, "%.*s", (int)(title - entry), entry);
+        if (cause_matches(id, wanted)) return true;
+    }
+    return false;
+}
+
 /* An entry matches an id only if it has the whole "CHECK/KIND". Otherwise "set/lost-element" would hide a failure of
  * `g-set`, and "stale" would hide several kinds. */
 uint64_t known_causes_matching(const struct known_causes *known, const char *id, const char *place, uint32_t location) {
@@ -24,9 +35,7 @@ uint64_t known_causes_matching(const struct known_causes *known, const char *id,
     for (size_t i = 0; i < known->count && i < KNOWN_CAUSES_MAX; i++) {
         const struct known_cause *k = &known->items[i];
         if (!k->text || (k->nodes && k->nodes != location)) continue;
-        bool has_id = cause_is_named_in(id, k->text) && entry_matches(k->text, id);
-        has_id |=
-            *id && strncmp(k->text, id, strlen(id)) == 0 && strncmp(k->text + strlen(id), " (", 2) == 0; /* a label */
+        bool has_id = (cause_is_named_in(id, k->text) && entry_matches(k->text, id)) || label_matches(k->text, id);
         if (has_id || entry_matches(k->text, cause_detail(id)) || entry_matches(k->text, place))
             mask |= UINT64_C(1) << i;
     }

@@ -8,6 +8,12 @@
  *| error, without buffering. Hold the lock that protects the state while you print: each line must describe one
  *| instant, and the lines must be in order.
  *|
+ *| - A line may have only some fields, so a log store and a state machine can each print their own. harrow never fills
+ *|   in the others from another report, so repeat `group` and `epoch` in each line.
+ *| - A line with `last`, but without `commit` or `applied`, may lag behind the state machine. Its log must only keep
+ *|   the committed entries that it has had.
+ *| - An answer of `status` may be older than a line. After a restart, a `term` or `last` of 0 in an answer does not
+ *|   contradict what a line has reported as `durable`.
  *| - harrow checks the logged states only if the target file sets `rules`.
  *| - You still need a `status` function, because harrow uses it to find the leader for faults such as
  *|   `process.kill("leader")`.
@@ -121,7 +127,17 @@ const char *const state_field_names[STATE_FIELDS] = {
  *| All reports give the same members for a committed index. The rule needs `members`, and `commit` or `applied`.
  *|
  *| A report gives the members for each index from `members.index` up to the lower of `commit` and `applied`. So the
- *| rule also finds a node that has missed a change, for example with a snapshot. */
+ *| rule also finds a node that has missed a change, for example with a snapshot.
+ *| @term quorum_read
+ *| A node that is cut off from every quorum serves no read. The rule needs the target file's `timeouts`, and no field.
+ *|
+ *| It applies if the target promises linearizable reads, and faults have kept the node and its side from reaching a
+ *| quorum since four election timeouts before the read was sent. So the read fails the run even if its value happens
+ *| to be current. Leave the rule out if your leases last longer than that.
+ *|
+ *| A node is exempt while it has a fault of its own, such as a pause or a wrong clock, which may stretch a lease. Once
+ *| the members have begun to change, the node must report `members`, and its side must lack a quorum of those, too.
+ *| The rule does not apply to a target with services. */
 
 /* The rules of Raft are from figures 2 and 3 and section 5.4.2 of Ongaro and Ousterhout, "In Search of an
  * Understandable Consensus Algorithm" (2014). */
@@ -146,6 +162,7 @@ const struct log_rule_row log_rules[LOG_RULES] = {
                             STATE_BIT(COMMIT) | STATE_BIT(APPLIED)},
     [RULE_EQUAL_MEMBERS] = {"equal_members", CAUSE_CONFLICTING_MEMBERS, STATE_BIT(MEMBERS),
                             STATE_BIT(COMMIT) | STATE_BIT(APPLIED)},
+    [RULE_QUORUM_READ] = {"quorum_read", CAUSE_MINORITY_READ},
 };
 
 uint32_t log_rules_named(const char *name) {

@@ -50,6 +50,11 @@ struct node_state { /* one report, or a series of equal ones */
     bool is_repeated; /* the next answer was the same */
 };
 
+struct reported_count { /* an optional number in an answer of status() */
+    uint64_t value;
+    bool is_given;
+};
+
 struct peer_progress { /* what a leader knows about the log of another node */
     uint64_t match, next;
     uint8_t node;
@@ -82,6 +87,7 @@ enum log_rule {
     RULE_QUORUM_COMMIT,
     RULE_VOTER_ELECTED,
     RULE_EQUAL_MEMBERS,
+    RULE_QUORUM_READ,
     LOG_RULES
 };
 #define EXACT_TERMS_RULES (1u << RULE_ONE_LEADER | 1u << RULE_MONOTONIC_TERM) /* what `exact_terms` stands for */

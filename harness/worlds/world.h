@@ -124,6 +124,7 @@ struct observation {
     /* If role_seen: the node led one term, or else did not lead, from role_from_ns to role_to_ns. */
     bool role_seen;
     uint64_t role_from_ns, role_to_ns;
+    struct reported_count snapshots_installed, unanswered; /* the fields of that name in the latest answer */
     /* The mask of the nodes whose indices can be compared with its own, itself included: those of its kind for which
      * `status` has named the same `group`. With several leaders, a node without a `group` is alone. */
     uint32_t group;

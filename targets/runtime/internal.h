@@ -37,6 +37,7 @@ struct third_party_target {
     uint64_t hash; /* of file_name and text */
     uint64_t failover_ns, compute_limit_ns, start_limit_ns, recovery_ns;
     const char *repaired_files;
+    uint32_t ids_per_incarnation;         /* 0 if the file has no such field */
     uint32_t sizes;                       /* see third_party_sizes */
     uint32_t lacks;                       /* mask of the features in this field */
     uint32_t steps;                       /* mask of those in this field; 0 if the file has none */
@@ -356,7 +357,7 @@ int poll_init(struct third_party_pool *p); /* returns -1 and sets errno on failu
 void poll_end(struct third_party_pool *p);
 
 /* state_reports.c. Reads the table on top of the stack, and leaves it there. */
-void state_report_read(lua_State *L, const struct third_party_cluster *c, const struct services *services,
+void state_report_read(lua_State *L, const struct third_party_cluster *c, const struct third_party_target *t,
                        uint32_t node, struct state_report *out);
 bool role_named(const char *name, uint8_t *role); /* returns false if the name is unknown */
 

@@ -161,6 +161,8 @@ void third_party_settings_free(char **settings);
 struct third_party_promises { /* a zeroed struct makes the strongest promises */
     bool stale_reads;         /* a read may return an earlier state */
     bool session_order;       /* with stale_reads: reads keep the order of their session, so it is sequential */
+    bool catches_up;          /* replicas catch up without a further write; the exception: false promises less */
+    bool rotates_leader;      /* a healthy cluster keeps holding elections by design */
     char transactions[64];    /* a consistency model; "" means strict serializability */
     uint32_t byzantine;       /* how many Byzantine nodes it tolerates */
     uint32_t log_rules;       /* mask of enum log_rule: those that its `rules` and `exact_terms` name */
@@ -398,6 +400,7 @@ struct third_party_node_state { /* the result of polling one node */
     /* As in struct observation, but the times are those of the host's clock. */
     bool answers, has_answered, has_index, has_role, is_learner, role_seen;
     uint64_t asked_ns, role_from_ns, role_to_ns;
+    struct reported_count snapshots_installed, unanswered;
     uint64_t group; /* a hash of the latest `group` that status() has named for the node, or 0 */
     uint64_t epoch; /* in which status() has counted the indices, or 0 */
 };

@@ -171,7 +171,9 @@ return {
     version = "default",
   },
   upkeep = require "lib.etcd_upkeep",
-  promises = function(settings) return { reads = settings.reads == "serializable" and "stale" or "linearizable" } end,
+  promises = function(settings)
+    return { reads = settings.reads == "serializable" and "stale" or "linearizable", catches_up = true }
+  end,
   takes_timeouts = function(cluster) return select(3, timeouts(cluster)) end,
   timeouts = function(cluster)
     local election, heartbeat = timeouts(cluster)

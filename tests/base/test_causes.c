@@ -121,6 +121,23 @@ static void a_known_entry_needs_the_whole_check_and_kind(void **state) {
     assert_false(is_known("Stale read", "linearizable/stale-read"));
 }
 
+static void an_outage_matches_its_id_without_the_answer(void **state) {
+    const char *reads = "recovers/failed-final-reads: busy: a handover";
+    const char *probe = "recovers/cluster-unavailable: read: busy: a handover";
+    assert_true(cause_matches(reads, reads) && cause_matches(reads, "recovers/failed-final-reads"));
+    assert_true(cause_matches(probe, "recovers/cluster-unavailable: read"));
+    assert_true(is_known("recovers/failed-final-reads", reads) &&
+                is_known("recovers/cluster-unavailable: read", probe));
+    assert_true(is_known("recovers/failed-final-reads (Failed final reads)", reads));
+
+    assert_false(cause_matches("recovers/failed-final-reads", reads));
+    assert_false(cause_matches(reads, "recovers/failed-final-reads: busy"));
+    assert_false(cause_matches(probe, "recovers/cluster-unavailable: read: busy"));
+    assert_false(cause_matches(probe, "recovers/cluster-unavailable: re"));
+    assert_false(cause_matches("exits/crash: log.c in append: bad", "exits/crash: log.c in append"));
+    assert_false(is_known("recovers/failed-final-reads: no quorum", reads));
+}
+
 static void a_result_that_was_stored_without_an_id_gets_one(void **state) {
     struct check_row row = {.name = (char[]){"append"},
                             .verdict = (char[]){"invalid"},
@@ -146,6 +163,7 @@ int main(void) {
         cmocka_unit_test(a_wording_keeps_its_location_and_its_detail),
         cmocka_unit_test(a_long_crash_keeps_its_released_id),
         cmocka_unit_test(a_known_entry_needs_the_whole_check_and_kind),
+        cmocka_unit_test(an_outage_matches_its_id_without_the_answer),
         cmocka_unit_test(a_result_that_was_stored_without_an_id_gets_one),
         cmocka_unit_test(the_benchmark_names_existing_kinds),
     };

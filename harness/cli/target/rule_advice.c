@@ -5,10 +5,11 @@
 
 #define DURABLE_FIELDS (STATE_BIT(DURABLE_TERM) | STATE_BIT(DURABLE_VOTE) | STATE_BIT(DURABLE_LAST))
 #define DURABLE_RULES (1u << RULE_MONOTONIC_TERM | 1u << RULE_ONE_VOTE | 1u << RULE_COMMITTED_SURVIVE)
+#define FIELD_RULES (~(1u << RULE_QUORUM_READ)) /* those that depend on what the nodes report */
 
 uint32_t rules_active(uint32_t named, uint32_t given) {
     uint32_t active = 0;
-    EACH_PLACE(rule, named)
+    EACH_PLACE(rule, named & FIELD_RULES)
         if (!log_rule_lacks(rule, given)) active |= 1u << rule;
     return active;
 }
@@ -19,7 +20,7 @@ static void append_rules(struct buffer *out, uint32_t rules) {
 
 /* Lists the missing fields, the fewest first, each with the rules that it would add to those before it. */
 static void append_next_fields(struct buffer *out, uint32_t named, uint32_t given) {
-    for (uint32_t left; (left = named & ~rules_active(named, given));) {
+    for (uint32_t left; (left = named & FIELD_RULES & ~rules_active(named, given));) {
         uint32_t fewest = UINT32_MAX;
         EACH_PLACE(rule, left)
             if (mask_count(log_rule_lacks(rule, given)) < mask_count(fewest)) fewest = log_rule_lacks(rule, given);

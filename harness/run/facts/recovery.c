@@ -79,6 +79,8 @@ static const struct field request_wait_fields[] = {
     {FIELD(request_wait, context, AS_OBJECT), probe_context_fields},
     {FIELD(request_wait, may_fail, AS_FLAG)},
     {FIELD(request_wait, last_served_ns, AS_INTEGER)},
+    {FIELD(request_wait, leader_error, AS_STRING)},
+    {FIELD(request_wait, leader, AS_NODE)},
     {},
 };
 
@@ -126,6 +128,31 @@ static const struct field member_facts_fields[] = {
     {},
 };
 
+static const struct field shortfall_fields[] = {
+    {FIELD(shortfall, wait, AS_OBJECT), wait_fields}, {FIELD(shortfall, nodes, AS_NODES)},
+    {FIELD(shortfall, reported, AS_INTEGER)},         {FIELD(shortfall, owed, AS_INTEGER)},
+    {FIELD(shortfall, gained_ns, AS_INTEGER)},        {},
+};
+
+static const struct field repetition_fields[] = {
+    {FIELD(repetition, count, AS_INTEGER)},
+    {FIELD(repetition, nodes, AS_NODES)},
+    {FIELD(repetition, last_ns, AS_INTEGER)},
+    {FIELD(repetition, goes_on, AS_FLAG)},
+    {},
+};
+
+static const struct field idle_facts_fields[] = {
+    {FIELD(idle_facts, promises_catch_up, AS_FLAG)},
+    {FIELD(idle_facts, watch, AS_OBJECT), wait_fields},
+    {FIELD(idle_facts, elections, AS_OBJECT), repetition_fields},
+    {FIELD(idle_facts, snapshots, AS_OBJECT), repetition_fields},
+    {FIELD(idle_facts, lag, AS_OBJECT), shortfall_fields},
+    {FIELD(idle_facts, last_lag, AS_OBJECT), shortfall_fields},
+    {FIELD(idle_facts, unanswered, AS_OBJECT), shortfall_fields},
+    {},
+};
+
 const struct field recovery_facts_fields[] = {
     {FIELD(recovery_facts, healed_ns, AS_INTEGER)},
     {FIELD(recovery_facts, limit_ns, AS_INTEGER)},
@@ -137,6 +164,7 @@ const struct field recovery_facts_fields[] = {
     {FIELD(recovery_facts, doubtful_jobs, AS_NODES)},
     {FIELD(recovery_facts, health, AS_OBJECT), health_facts_fields},
     {FIELD(recovery_facts, members, AS_OBJECT), member_facts_fields},
+    {FIELD(recovery_facts, idle, AS_OBJECT), idle_facts_fields},
     {FIELD(recovery_facts, final_reads, AS_OBJECT), final_read_facts_fields},
     {FIELD_LIST(recovery_facts, probes, probes_count, AS_OBJECT), request_wait_fields},
     {FIELD(recovery_facts, kinds_served, AS_INTEGER)},

@@ -1,10 +1,12 @@
 /* Collects facts: what third-party nodes reported about their replicated log. Also says how they are stored. */
 #include "harness/run/facts/collect.h"
 #include "harness/run/facts/store.h"
+#include "harness/run/recovery/recovery.h"
 
 void collect_states(const struct runner *r, struct facts *f) {
     f->states.reported = r->world->activity.states;
     f->states.rules = r->options->invariants ? r->target->promises.log_rules : 0;
+    if (f->states.rules >> RULE_QUORUM_READ & 1) f->states.election_timeout_ns = declared_election_timeout_ns(r);
 }
 
 static const struct field state_fields[] = {
@@ -60,5 +62,6 @@ static const struct field reported_fields[] = {
 const struct field state_facts_fields[] = {
     {FIELD(state_facts, reported, AS_OBJECT), reported_fields},
     {FIELD(state_facts, rules, AS_INTEGER)},
+    {FIELD(state_facts, election_timeout_ns, AS_INTEGER)},
     {},
 };

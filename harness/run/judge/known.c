@@ -23,7 +23,7 @@ bool check_has_cause(const struct check_result *c, const char *cause) {
     char own[CAUSE_BYTES];
     if (c->verdict != VERDICT_INVALID) return false;
     cause_of_check(c, own);
-    return strcmp(own, cause) == 0;
+    return cause_matches(own, cause);
 }
 
 uint64_t known_entries_of(const struct facts *f, const struct check_result *c) {

@@ -11,24 +11,15 @@
 #include <sys/param.h>
 
 #include "harness/run/judge/judge.h"
+#include "harness/run/judge/recovery_waits.h"
 #include "harness/run/judge/service/service.h"
-
-#define PROGRESS_PARTS 4u /* a node is catching up if it gained in the last such part of the limit */
-
-static const struct range unproven = {0, UNBOUNDED};
-
-struct judgement {
-    const struct facts *f;
-    struct range sum;
-    struct range floor;        /* from times that cannot be added to the others */
-    struct check_result worst; /* without a name while every wait has got what it waited for */
-};
+#include "history/logs.h"
 
 static const char *or_empty(const char *text) {
     return text ? text : "";
 }
 
-static struct check_result blank_result(void) {
+struct check_result recovers_result(void) {
     return check_result_new("recovers", VERDICT_UNKNOWN, "%s", "");
 }
 
@@ -45,20 +36,20 @@ static struct phrase show_moment(const struct facts *f, uint64_t time_ns) {
  *
  * What was still missing at one moment came at least a nanosecond later. So a leader that is still missing after
  * exactly `settle` has exceeded the limit. */
-static struct range wait_range(const struct facts *f, struct wait w, bool delivered) {
+struct range wait_range(const struct facts *f, struct wait w, bool delivered) {
     uint64_t least =
         w.missing_ns >= w.from_ns && w.missing_ns ? time_between(&f->late, w.from_ns, w.missing_ns).least + 1 : 0;
     uint64_t greatest = delivered ? w.until_ns - w.from_ns : UNBOUNDED;
     return (struct range){least < greatest ? least : greatest, greatest};
 }
 
-static void add_time(struct judgement *j, struct range ns) {
+void waits_add_time(struct judgement *j, struct range ns) {
     assert(ns.least <= ns.greatest);
     j->sum.least += ns.least;
     if (ckd_add(&j->sum.greatest, j->sum.greatest, ns.greatest)) j->sum.greatest = UNBOUNDED;
 }
 
-static void keep_if_worst(struct judgement *j, struct range ns, struct check_result result) {
+void waits_keep_if_worst(struct judgement *j, struct range ns, struct check_result result) {
     result.verdict = measurement_verdict(time_measurement(ns, j->f->recovery.limit_ns));
     if (j->worst.name && result.verdict <= j->worst.verdict) {
         check_result_free(&result);
@@ -68,12 +59,12 @@ static void keep_if_worst(struct judgement *j, struct range ns, struct check_res
     j->worst = result;
 }
 
-static void add_result(struct judgement *j, struct range ns, struct check_result result) {
-    add_time(j, ns);
-    keep_if_worst(j, ns, result);
+void waits_add_result(struct judgement *j, struct range ns, struct check_result result) {
+    waits_add_time(j, ns);
+    waits_keep_if_worst(j, ns, result);
 }
 
-static void append_times(const struct facts *f, struct wait w, struct check_result *out) {
+void wait_append_times(const struct facts *f, struct wait w, struct check_result *out) {
     detail_append(out, " (%s)", show_moment(f, w.until_ns).text);
     result_period(out, w.from_ns, w.until_ns);
 }
@@ -84,17 +75,22 @@ static void append_lateness(const struct facts *f, uint64_t from_ns, uint64_t to
         detail_append(out, ", but %s for %.1f s of that time; %s", f->late.cause, ns_to_seconds(late_ns), f->late.cure);
 }
 
+void advise_longer_settle(struct check_result *out) {
+    detail_append(out, ", but the nodes were still catching up; set a longer `settle`");
+    out->reason = "a node was still catching up";
+}
+
 /* Adds a wait that harrow has given up. `result` says what was missing. */
-static void add_failure(struct judgement *j, struct wait w, struct check_result result) {
+void waits_add_failure(struct judgement *j, struct wait w, struct check_result result) {
     struct range ns = wait_range(j->f, w, false);
-    append_times(j->f, w, &result);
+    wait_append_times(j->f, w, &result);
     if (ns.least <= j->f->recovery.limit_ns) append_lateness(j->f, w.from_ns, w.until_ns, &result);
 
     /* harrow gives up once all waits together have reached the limit. */
-    add_time(j, ns);
+    waits_add_time(j, ns);
     if (ns.least <= j->f->recovery.limit_ns && j->sum.least > j->f->recovery.limit_ns)
         detail_append(&result, "; in all, harrow waited for %s", show_time_range(j->sum).text);
-    keep_if_worst(j, j->sum, result);
+    waits_keep_if_worst(j, j->sum, result);
 }
 
 static uint32_t dead_nodes(const struct health_facts *h) {
@@ -116,10 +112,10 @@ static void judge_dead_nodes(struct judgement *j, const struct health_facts *h) 
     if (!dead) return;
     uint32_t node = (uint32_t)__builtin_ctz(dead);
     const char *message = or_empty(h->nodes[node].message);
-    struct check_result out = blank_result();
+    struct check_result out = recovers_result();
     out.nodes = out.lies_in = dead;
     detail_append(&out, "%s is down%s%s", node_name(node).text, *message ? ": " : "", message);
-    append_times(f, (struct wait){.from_ns = f->recovery.healed_ns, .until_ns = h->wait.until_ns}, &out);
+    wait_append_times(f, (struct wait){.from_ns = f->recovery.healed_ns, .until_ns = h->wait.until_ns}, &out);
 
     /* Only a process has a last line. A simulated replica that cannot start has no exit, just this message. */
     name_log_line(&out, CAUSE_STAYS_DOWN, message);
@@ -129,7 +125,7 @@ static void judge_dead_nodes(struct judgement *j, const struct health_facts *h) 
     }
     struct range down = {h->wait.until_ns - f->recovery.healed_ns + 1, UNBOUNDED};
     j->floor = range_max(j->floor, down);
-    keep_if_worst(j, down, out);
+    waits_keep_if_worst(j, down, out);
 }
 
 /* A third-party system may be ready, but serve nothing. Clients wait and retry within their timeout, so all of
@@ -173,13 +169,13 @@ static void judge_crash_loops(struct judgement *j) {
         struct range ns = time_between(&f->late, f->recovery.healed_ns, last->time_ns);
         j->floor = range_max(j->floor, ns);
         if (ns.greatest <= f->recovery.limit_ns) continue;
-        struct check_result out = blank_result();
+        struct check_result out = recovers_result();
         out.nodes = out.lies_in = 1u << node;
         detail_append(&out, "%s keeps exiting, %u times since the faults ended; the last time: %s",
                       node_name(node).text, crashes, history_text(f->history, last->text));
-        append_times(f, (struct wait){.from_ns = f->recovery.healed_ns, .until_ns = last->time_ns}, &out);
+        wait_append_times(f, (struct wait){.from_ns = f->recovery.healed_ns, .until_ns = last->time_ns}, &out);
         name_exit(f, last, CAUSE_STAYS_DOWN, &out);
-        keep_if_worst(j, ns, out);
+        waits_keep_if_worst(j, ns, out);
     }
 }
 
@@ -187,14 +183,14 @@ static void judge_crash_loops(struct judgement *j) {
 static void judge_doubtful_jobs(struct judgement *j) {
     uint32_t nodes = j->f->recovery.doubtful_jobs;
     if (!nodes) return;
-    struct check_result out = blank_result();
+    struct check_result out = recovers_result();
     out.nodes = nodes;
     out.reason = "a service exited with status 0 after a restart";
     detail_append(&out,
                   "%s exited with status 0 after a restart, and stays stopped. If it is a job, give it `once`; "
                   "if it is a server, give it a health check",
                   node_names_of(nodes).text);
-    add_result(j, unproven, out);
+    waits_add_result(j, unproven, out);
 }
 
 static bool went_down_since(const struct facts *f, uint8_t node, uint64_t time_ns) {
@@ -269,7 +265,7 @@ static void judge_health(struct judgement *j, const struct health_facts *h) {
         struct range ns = wait_range(j->f, h->wait, true);
         EACH_PLACE(node, h == &v->replicas ? h->members : 0)
             if (h->nodes[node].gained_ns) ns.least = 0; /* or a slower replica would get a better verdict */
-        add_time(j, ns);
+        waits_add_time(j, ns);
         return;
     }
 
@@ -281,21 +277,20 @@ static void judge_health(struct judgement *j, const struct health_facts *h) {
     EACH_PLACE(node, behind) leader_waits |= h->nodes[node].role == ROLE_LEADER && !h->nodes[node].third_party;
     bool is_explained = leader_waits || !(behind & ~gaining);
     bool catches_up = gaining && (p.kind == HEALTH_NO_LEADER || (p.kind == HEALTH_BEHIND && is_explained));
-    struct check_result out = blank_result();
+    struct check_result out = recovers_result();
     health_describe(v, h, p, &out);
     if (p.kind == HEALTH_NO_INDEX || may_lead_shards(j->f, h, p)) {
-        add_result(j, unproven, out);
+        waits_add_result(j, unproven, out);
         return;
     }
     if (!catches_up) {
-        add_failure(j, h->wait, out);
+        waits_add_failure(j, h->wait, out);
         return;
     }
 
-    append_times(j->f, h->wait, &out);
-    detail_append(&out, ", but the nodes were still catching up; set a longer `settle`");
-    out.reason = "a node was still catching up";
-    add_result(j, unproven, out);
+    wait_append_times(j->f, h->wait, &out);
+    advise_longer_settle(&out);
+    waits_add_result(j, unproven, out);
 }
 
 static bool has_waited(const struct request_wait *q, uint32_t nodes) {
@@ -340,9 +335,32 @@ static void judge_served_request(struct judgement *j, const struct request_wait 
     if (!q->served || q->tries < 2) return;
     struct range ns = time_between(&j->f->late, q->from_ns, q->failed_ns);
     if (has_waited(q, j->f->nodes))
-        add_time(j, ns);
+        waits_add_time(j, ns);
     else
         j->floor.greatest = MAX(j->floor.greatest, ns.greatest);
+}
+
+/* Sets the cause, whose detail is the kind of request, if any, and the leader's answer without its numbers. */
+static void name_outage(const struct request_wait *q, enum cause_kind kind, struct check_result *out) {
+    struct buffer answer = {};
+    log_kind(or_empty(q->leader_error), &answer);
+    char detail[CAUSE_BYTES];
+    snprintf(detail, cause_detail_bytes(kind), "%s%s%s", or_empty(q->name), q->name && answer.size ? ": " : "",
+             answer.size ? (char *)answer.data : "");
+    mark_if_cut(detail, cause_detail_bytes(kind));
+    result_cause(out, kind, detail);
+    buffer_free(&answer);
+}
+
+/* Appends why the request failed. A follower's answer matters only if that follower had to serve. */
+static void append_answers(const struct request_wait *q, struct check_result *out) {
+    if (q->leader_error && (q->node == NODE_NONE || q->node == q->leader)) {
+        detail_append(out, "%s (from the leader %s)", q->leader_error, node_name(q->leader).text);
+        return;
+    }
+    detail_append(out, "%s", or_empty(q->error));
+    if (q->last_nodes) detail_append(out, ", at %s", node_names_of(q->last_nodes).text);
+    if (q->leader_error) detail_append(out, "; the leader %s answers: %s", node_name(q->leader).text, q->leader_error);
 }
 
 /* If some final reads were never sent, their wait has the lower bound 0 and no upper bound. */
@@ -351,20 +369,20 @@ static void judge_final_reads(struct judgement *j) {
     const struct request_wait *q = &reads->wait;
     judge_served_request(j, q);
     if (is_unserved(q)) {
-        struct check_result out = blank_result();
+        struct check_result out = recovers_result();
         out.nodes = q->node == NODE_NONE ? 0 : 1u << q->node;
-        result_cause(&out, CAUSE_FAILED_FINAL_READS, "");
-        detail_append(&out, "%u final read%s failed after %u tr%s; the first one, %s: %s", reads->failed,
+        name_outage(q, CAUSE_FAILED_FINAL_READS, &out);
+        detail_append(&out, "%u final read%s failed after %u tr%s; the first one, %s: ", reads->failed,
                       plural(reads->failed), q->tries, q->tries == 1 ? "y" : "ies",
-                      (out.nodes ? show("on %s", node_name(q->node).text) : show("of key %s", or_empty(q->key))).text,
-                      or_empty(q->error));
-        add_failure(j, wait_of(q), out);
+                      (out.nodes ? show("on %s", node_name(q->node).text) : show("of key %s", or_empty(q->key))).text);
+        append_answers(q, &out);
+        waits_add_failure(j, wait_of(q), out);
     }
     if (!reads->stalled_ns) return;
-    struct check_result out = blank_result();
+    struct check_result out = recovers_result();
     detail_append(&out, "the final operations made no progress for %.0f s, so harrow did not run the rest of them",
                   ns_to_seconds(reads->stalled_ns));
-    add_result(j, unproven, out);
+    waits_add_result(j, unproven, out);
 }
 
 /* If a probe that may rightly fail has failed, its wait has the lower bound 0 and no upper bound. harrow leaves such
@@ -384,7 +402,7 @@ static void judge_probe(struct judgement *j, const struct request_wait *q) {
     judge_served_request(j, q);
     if (q->served || is_left_out(j->f->history, q)) return;
     const char *name = or_empty(q->name);
-    struct check_result out = blank_result();
+    struct check_result out = recovers_result();
     if (probe_may_fail(q)) {
         if (q->node == NODE_NONE || q->context.no_key_works)
             detail_append(&out, "no %s succeeds any more; repeating one gives: %s", name, or_empty(q->error));
@@ -393,20 +411,18 @@ static void judge_probe(struct judgement *j, const struct request_wait *q) {
                           "no %s succeeds through %s, but the run does not show that it should: %s; let clients use "
                           "it before the first fault",
                           name, node_name(q->node).text, or_empty(q->error));
-        add_result(j, unproven, out);
+        waits_add_result(j, unproven, out);
         return;
     }
     out.nodes = q->node == NODE_NONE ? 0 : 1u << q->node;
-    result_cause(&out, out.nodes ? CAUSE_NODE_UNAVAILABLE : CAUSE_CLUSTER_UNAVAILABLE, name);
-    detail_append(&out, "no %s%s%s succeeds through %s; the last try: %s", name, q->key ? " of key " : "",
-                  or_empty(q->key), out.nodes ? node_names_of(out.nodes).text : "any node", or_empty(q->error));
-    if (q->last_nodes) {
-        detail_append(&out, ", at %s", node_names_of(q->last_nodes).text);
-        if (out.nodes) out.nodes = q->last_nodes;
-    }
+    name_outage(q, out.nodes ? CAUSE_NODE_UNAVAILABLE : CAUSE_CLUSTER_UNAVAILABLE, &out);
+    detail_append(&out, "no %s%s%s succeeds through %s; the last try: ", name, q->key ? " of key " : "",
+                  or_empty(q->key), out.nodes ? node_names_of(out.nodes).text : "any node");
+    append_answers(q, &out);
+    if (q->last_nodes && out.nodes) out.nodes = q->last_nodes;
     out.awaited = AWAITED_PROBE;
     out.served_ns = MIN(q->last_served_ns, q->from_ns);
-    add_failure(j, wait_of(q), out);
+    waits_add_failure(j, wait_of(q), out);
 }
 
 static bool needs_probes(const struct facts *f) {
@@ -417,9 +433,9 @@ static bool needs_probes(const struct facts *f) {
  * then has the lower bound 0 and no upper bound. */
 static void judge_skipped_probes(struct judgement *j) {
     if (!needs_probes(j->f) || j->f->recovery.kinds_served || j->f->recovery.probes_count) return;
-    struct check_result out = blank_result();
+    struct check_result out = recovers_result();
     detail_append(&out, "harrow sent no probes, because operations of the workload did not end");
-    add_result(j, unproven, out);
+    waits_add_result(j, unproven, out);
 }
 
 struct digest_problem digest_problem(const struct recovery_facts *v) {
@@ -444,13 +460,13 @@ static void judge_digests(struct judgement *j) {
     const struct recovery_facts *v = &j->f->recovery;
     struct digest_problem p = digest_problem(v);
     if (p.kind == DIGESTS_EQUAL) {
-        add_time(j, wait_range(j->f, v->digest_wait, true));
+        waits_add_time(j, wait_range(j->f, v->digest_wait, true));
         return;
     }
 
     const struct digest_view *a = &v->digests[p.first], *b = &v->digests[p.second];
     const char *version = or_empty(a->version);
-    struct check_result out = blank_result();
+    struct check_result out = recovers_result();
     out.nodes = out.lies_in = 1u << p.first | 1u << p.second;
     if (p.kind == DIGESTS_DIFFER) {
         result_cause(&out, CAUSE_DIVERGENT_DIGESTS, "");
@@ -458,7 +474,7 @@ static void judge_digests(struct judgement *j) {
         detail_append(&out, "the states of %s and %s differ%s%s; their digests are %s and %s", node_name(p.first).text,
                       node_name(p.second).text, *version ? " at version " : "", version, or_empty(a->text),
                       or_empty(b->text));
-        add_failure(j, v->digest_wait, out);
+        waits_add_failure(j, v->digest_wait, out);
         return;
     }
     if (p.kind == DIGESTS_INCOMPLETE)
@@ -466,7 +482,7 @@ static void judge_digests(struct judgement *j) {
     else
         detail_append(&out, "the digests cannot be compared: %s is at version %s, and %s at %s",
                       node_name(p.first).text, version, node_name(p.second).text, or_empty(b->version));
-    add_result(j, unproven, out);
+    waits_add_result(j, unproven, out);
 }
 
 static bool has_compared_digests(const struct recovery_facts *v) {
@@ -506,6 +522,7 @@ static void append_evidence(const struct facts *f, struct check_result *out) {
     if (has_compared_digests(v)) detail_append(out, "; the digests are equal");
     if (has_uncompared_indices(v)) detail_append(out, "; no indices were compared, since `status` shows no replicas");
     out->weakened |= has_uncompared_indices(v);
+    note_lag_while_idle(v, out);
     uint32_t without_index = nodes_without_index(&v->replicas);
     if (without_index)
         result_note(out, NOTE_NO_INDEX, "%s never reported an index above 0, and may be behind",
@@ -542,6 +559,7 @@ static uint64_t last_wait_end_ns(const struct recovery_facts *v, uint32_t nodes,
             end_ns = MAX(end_ns, v->probes[i].failed_ns);
     for (size_t i = 0; i < v->other_waits_count; i++) end_ns = MAX(end_ns, v->other_waits[i].until_ns);
     if (v->replicas.wait.missing_ns) end_ns = MAX(end_ns, v->replicas.wait.until_ns);
+    end_ns = MAX(end_ns, idle_waits_end_ns(v));
     return v->digest_wait.missing_ns ? MAX(end_ns, v->digest_wait.until_ns) : end_ns;
 }
 
@@ -572,12 +590,12 @@ static struct check_result describe_recovery(const struct facts *f, struct range
 static struct judgement add_up_waits(const struct facts *f) {
     const struct recovery_facts *v = &f->recovery;
     struct judgement j = {f};
-    for (size_t i = 0; i < v->other_waits_count; i++) add_time(&j, wait_range(f, v->other_waits[i], true));
+    for (size_t i = 0; i < v->other_waits_count; i++) waits_add_time(&j, wait_range(f, v->other_waits[i], true));
     if (v->stopped || !v->health.wait.began) {
-        struct check_result out = blank_result();
+        struct check_result out = recovers_result();
         detail_append(&out, v->certain ? "the run ended early, because it is invalid anyway"
                                        : "the run ended before the cluster could recover");
-        add_result(&j, unproven, out);
+        waits_add_result(&j, unproven, out);
     }
     judge_dead_nodes(&j, &v->health);
     judge_dead_nodes(&j, &v->replicas);
@@ -585,10 +603,12 @@ static struct judgement add_up_waits(const struct facts *f) {
     judge_doubtful_jobs(&j);
     judge_first_answer(&j);
     judge_health(&j, &v->health);
+    judge_idle_watch(&j);
     judge_final_reads(&j);
     for (size_t i = 0; i < v->probes_count; i++) judge_probe(&j, &v->probes[i]);
     judge_health(&j, &v->replicas);
     judge_digests(&j);
+    judge_idle_after_probes(&j);
     judge_skipped_probes(&j);
     return j;
 }
@@ -681,6 +701,8 @@ static void name_guesses(const struct facts *f, struct check_result *out) {
  *| more time. A node that stays stuck after a failed write fails the check. If it needs a restart by design, declare
  *| `waits_for_restart`.
  *|
+ *| A third-party cluster must also [come to rest](checks.md#the-idle-cluster) while it gets no requests.
+ *|
  *| Once a run has a violation, there is no point in a long wait. When a wait for a third-party system has lasted
  *| 3 s, harrow runs `exits`, `logs`, `assertions` and the rules of the replicated log. In simulated time, it also
  *| runs the safety checks. If one of them is invalid, and the cause is not a [known
@@ -711,7 +733,7 @@ bool recovery_has_failed(const struct facts *f) {
     for (size_t i = 0; i < v->probes_count; i++)
         if (is_unserved(&v->probes[i])) return true;
     return health_problem(v, &v->health).kind || is_unserved(&v->final_reads.wait) ||
-           health_problem(v, &v->replicas).kind || recovery_has_diverged(f);
+           health_problem(v, &v->replicas).kind || recovery_has_diverged(f) || idle_has_failed(v);
 }
 
 bool recovery_has_dead_node(const struct facts *f) {

@@ -5,6 +5,7 @@
 
 #define FREE_TRIES 5u /* a request that is served within so many tries may only have lost its connections */
 #define RESTART_WITHIN_NS (2 * NS_PER_S) /* a node that exited is restarted within this time */
+#define PROGRESS_PARTS 4u                /* a node is catching up if it gained in the last such part of the limit */
 
 struct health_problem {
     enum health_kind {
@@ -43,6 +44,9 @@ struct digest_problem {
     uint32_t first, second; /* nodes */
 };
 struct digest_problem digest_problem(const struct recovery_facts *v);
+
+/* Whether a replica has broken the promise to catch up without a further write. */
+bool stayed_behind_while_idle(const struct recovery_facts *v);
 
 struct check_result recovers_check(const struct facts *f);
 /* Returns how much of the limit the waits that began before this time have used up for certain. */

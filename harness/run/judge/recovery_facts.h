@@ -69,6 +69,8 @@ struct request_wait { /* a request that harrow repeated until it was served, or 
     bool target_file_error;         /* that error is a bug in the target file */
     uint32_t last_nodes;            /* as a mask, the node at which that try ended after a redirect; or 0 */
     uint64_t last_served_ns;        /* when the workload last had such a request served, or 0 */
+    const char *leader_error;       /* after the last try, harrow asked the leader, which did not serve it either */
+    uint8_t leader;                 /* only with leader_error */
     struct probe_context context;
     bool may_fail; /* harrow 0.4.0 stored this conclusion instead of the context */
 };
@@ -114,6 +116,28 @@ struct member_facts {
     const char *state_text;
 };
 
+struct shortfall { /* a wait for each member to reach a number: an applied index, or 0 unanswered requests */
+    struct wait wait;
+    uint32_t nodes;          /* those that had not reached it when the wait ended */
+    uint64_t reported, owed; /* by the first of them */
+    uint64_t gained_ns;      /* each of them has come closer since then; 0 if one never did */
+};
+
+struct repetition { /* elections, or snapshots that nodes have installed, since the faults ended */
+    uint32_t count; /* how many looks have shown a new one */
+    uint32_t nodes; /* those that showed the last one */
+    uint64_t last_ns;
+    bool goes_on; /* harrow gave up, because they had not stopped when `settle` was over */
+};
+
+struct idle_facts { /* what a third-party cluster did while harrow sent it no requests */
+    bool promises_catch_up;
+    struct wait watch; /* before the final reads; it includes the wait of `lag` */
+    struct repetition elections, snapshots;
+    struct shortfall lag;
+    struct shortfall last_lag, unanswered; /* after the probes */
+};
+
 struct recovery_facts {
     uint64_t healed_ns;   /* when every fault had ended */
     uint64_t limit_ns;    /* `settle` */
@@ -126,6 +150,7 @@ struct recovery_facts {
 
     struct health_facts health;
     struct member_facts members;
+    struct idle_facts idle;
     struct final_read_facts final_reads;
     struct request_wait *probes; /* those that were not served at the first try */
     size_t probes_count;

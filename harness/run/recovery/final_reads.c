@@ -132,6 +132,9 @@ static void record_wait(struct runner *r, const struct read_retries *a, struct r
         wait.key = history_text(h, h->key[op]);
         wait.error = history_text(h, h->error[op]);
         r->recovery->gave_up = true;
+        /* The target does not know an operation that a recipe runs in steps. */
+        if (wait.node == NODE_NONE && h->f[op] < OP_CUSTOM && runner_has_sent(r, h->f[op]))
+            ask_leader(r, (struct world_op){.f = h->f[op], .key = h->key[op], .argument = h->argument[op]}, &wait);
     }
     r->recovery->facts.final_reads.wait = wait;
     r->recovery->facts.final_reads.failed = a->count;

@@ -140,6 +140,29 @@ static bool try_request(struct runner *r, struct world_op op, const struct probe
     return request_was_served(&r->loop.probe) || (plan->answer_suffices && r->loop.probe.status == OP_FAIL);
 }
 
+/* Returns NODE_NONE unless exactly one of the nodes that serve clients claims to lead. */
+static uint8_t serving_leader(const struct runner *r) {
+    uint32_t leaders = 0;
+    EACH_PLACE(node, serving_nodes(r)) {
+        struct node_status s = status_of(r, node);
+        leaders |= (uint32_t)(s.opaque && s.up && s.role == ROLE_LEADER) << node;
+    }
+    return mask_count(leaders) == 1 ? (uint8_t)__builtin_ctz(leaders) : NODE_NONE;
+}
+
+/* A client keeps only the last refusal, which is often a follower's "not the leader" and the same in every outage. */
+void ask_leader(struct runner *r, struct world_op op, struct request_wait *q) {
+    uint8_t leader = serving_leader(r);
+    if (leader == NODE_NONE || r->loop.clients_free < r->loop.clients) return;
+    try_request(r, op, &(struct probe_plan){.node = leader, .answer_suffices = true});
+
+    const struct completion *c = &r->loop.probe;
+    if (runner_stopped(r) || request_was_served(c) || c->error == NO_STRING) return;
+    if (c->has_route && c->last_node != NODE_NONE && c->last_node != leader) return; /* the driver chose another node */
+    q->leader = leader;
+    q->leader_error = history_text(r->history, c->error);
+}
+
 static bool creates_key(uint16_t f) {
     return f < OP_TXN && f != OP_READ && f != OP_CAS && f != OP_DELETE;
 }
@@ -315,6 +338,9 @@ static bool probe(struct prober *p, struct probe_plan *plan) {
     if (q.served && request_was_served(&r->loop.probe)) end_unwatched_time(r, p->kind->class);
     if (q.tries == 1) return true;
 
+    if (!q.served && !probe_may_fail(&q) && !plan->lease && !r->target->transparent)
+        ask_leader(r, plan->op ? *plan->op : make_request(p, p->kind, p->keys_count ? &p->keys[plan->key] : nullptr),
+                   &q);
     if ((plan->any_node || r->declared.shape.has_keys) && p->keys_count) q.key = key_text(r, p->keys[plan->key].key);
     record_probe(r, q);
     return q.served;

@@ -146,6 +146,7 @@ static void recovery_begin(struct runner *r) {
                                                  .several_leaders = r->target->several_leaders,
                                                  .compares_states = r->options->invariants};
     r->world->roster.recovered_by_ns = now_ns(r) + r->scenario->settle_ns;
+    idle_begin(r);
 }
 
 /* The last test commands take the place of final reads and probes. */
@@ -227,22 +228,27 @@ static void finish_clients(struct runner *r) {
  *    must be in order, as leader_problem in judge/health.c defines. Bundled nodes must have applied the leader's
  *    whole log, and must have equal logs and states. Third-party nodes must keep meeting these conditions until all
  *    open operations have ended.
- * 2. Final reads. Each final read must succeed, and each node that is required to serve reads must answer an extra
+ * 2. The idle cluster. harrow sends nothing, not even reads, which may go through the log. Third-party replicas should
+ *    catch up, and elections and snapshots must stop. idle.c has the details.
+ * 3. Final reads. Each final read must succeed, and each node that is required to serve reads must answer an extra
  *    read. Final reads are not required if the workload tried reads and all of them failed.
- * 3. Digests. harrow makes one more write. The nodes of each group must then have the same digest. If their versions
- *    still differ when harrow gives up, and a replica is behind as in step 5, this wait counts as that of step 5.
- * 4. Probes. Each probe must be served, and has a wait of its own. Probes that read are sent before the write of
- *    step 3.
- * 5. Replicas. Third-party nodes must meet the conditions of step 1 again. Each node that reports an index must
+ * 4. Digests. harrow makes one more write. The nodes of each group must then have the same digest. If their versions
+ *    still differ when harrow gives up, and a replica is behind as in step 6, this wait counts as that of step 6.
+ * 5. Probes. Each probe must be served, and has a wait of its own. Probes that read are sent before the write of
+ *    step 4.
+ * 6. Replicas. Third-party nodes must meet the conditions of step 1 again. Each node that reports an index must
  *    reach the highest index that its group had at the end of step 1. If the group's highest index has fallen since
  *    then, the current one is enough. If reads may be stale, harrow also waits for the replicas before the final
- *    reads. */
+ *    reads.
+ * 7. The idle cluster again. No node may have an unanswered request. If the target promises that replicas catch up,
+ *    they must also have applied what the probes wrote. */
 void recovery_run(struct runner *r) {
     recovery_begin(r);
     if (!runner_stopped(r)) nodes_await(r);
     members_settle(r);
     finish_last_calls(r);
     if (!runner_stopped(r)) stale_replicas_await(r);
+    idle_watch(r);
     if (r->scenario->world.tests.enabled) finish_tests(r);
     if (!runner_stopped(r)) final_reads_run(r);
     r->seen.final.messages = r->world->activity.messages;
@@ -261,6 +267,7 @@ void recovery_run(struct runner *r) {
     probes_run(r, PROBE_REST);
     if (!runner_stopped(r)) crash_loops_watch(r);
     if (!runner_stopped(r)) replicas_await(r);
+    idle_watch_after_probes(r);
     finish_clients(r);
     /* These steps count in the length of the run if the system made harrow wait. */
     uint64_t end_ns = recovery_end_ns(&r->recovery->facts, r->scenario->world.nodes);

@@ -3,6 +3,7 @@
  *
  *   recovery.c     the order of the steps, and the loop that repeats requests
  *   settle.c       waits for nodes, members, replicas and digests
+ *   idle.c         watches a third-party cluster while it gets no requests
  *   final_reads.c  the workload's final operations
  *   node_reads.c   the same reads through every other node
  *   probes.c       each kind of request on its keys, and through the nodes that must serve */
@@ -18,6 +19,8 @@ struct early_judge { /* a long wait ends if the run is invalid anyway */
 
 /* Returns how many of the logged failures have their place, on which their excuse may depend. */
 size_t named_failures(const struct world_activity *a);
+
+uint64_t declared_election_timeout_ns(const struct runner *r); /* of a target file; 0 if it is unknown */
 
 struct recovery *recovery_new(const struct early_judge *judge);
 void recovery_reset(struct recovery *v);

@@ -20,22 +20,13 @@ struct backlog {
     uint64_t shrank_ns;      /* when either number last improved, or 0 */
 };
 
-/* Returns false if the run has stopped. */
-static bool await_next_poll(struct runner *r) {
+bool await_next_poll(struct runner *r) {
     if (!runner_stopped(r)) loop_run(r, nullptr, now_ns(r) + SETTLE_POLL_NS, false);
     return !runner_stopped(r);
 }
 
 static bool has_timed_out(const struct runner *r, const struct wait *w) {
     return wait_is_over(r, w->from_ns, w->until_ns, r->scenario->settle_ns);
-}
-
-static uint32_t live_members(const struct runner *r) {
-    return first_nodes(r->scenario->world.nodes) & ~absent_nodes(r);
-}
-
-static struct node_status status_of(const struct runner *r, uint32_t node) {
-    return r->world->ops->node_status(r->world, (uint8_t)node);
 }
 
 static struct node_view view_of(const struct node_status *s, uint32_t group, bool had_index) {
@@ -197,8 +188,10 @@ void nodes_await(struct runner *r) {
     if (!r->recovery->gave_up) await_rest(r);
 }
 
-/* A final read must not go to a replica that is rightly behind. One that does not catch up may need a further write. */
+/* A final read must not go to a replica that is rightly behind. One that does not catch up may need a further write.
+ * If the target promises that it does not, idle_watch waits instead. */
 void stale_replicas_await(struct runner *r) {
+    if (r->recovery->facts.idle.promises_catch_up) return;
     if (!replicas_may_lag(r) || r->recovery->gave_up || !r->scenario->final_reads) return;
     struct recovery_facts now = r->recovery->facts;
     struct backlog backlogs[NODES_MAX] = {};

@@ -33,7 +33,7 @@ static void run_continuation(void *ctx, uint64_t index, const volatile sig_atomi
 static void on_report(void *ctx, const struct pool_report *r) {
     struct failure_curve *c = ctx;
     c->points[c->count].tried++;
-    c->points[c->count].failed += r->verdict == VERDICT_INVALID && strcmp(r->cause, c->failure->cause) == 0;
+    c->points[c->count].failed += r->verdict == VERDICT_INVALID && cause_matches(r->cause, c->failure->cause);
 }
 
 /* Chooses the next time to sample. Returns false if the curve is flat or precise enough. */

@@ -109,7 +109,7 @@ static void on_report(void *ctx, const struct pool_report *r) {
     struct contest *c = ctx;
     uint64_t seed, cost = START_COST + r->events;
     struct trial *t = trial_at(c, r->index, &seed);
-    bool failed = r->verdict == VERDICT_INVALID && strcmp(r->cause, c->cause) == 0;
+    bool failed = r->verdict == VERDICT_INVALID && cause_matches(r->cause, c->cause);
     if (failed && (!t->failed || seed < t->failing_seed)) t->failing_seed = seed;
     t->tried++;
     t->failed += failed;

@@ -38,7 +38,7 @@ static void add_other_cause(struct test *t, const char *cause, json_int_t seed) 
 void regression_add_run(struct test *t, const struct pool_report *r) {
     struct pool_report v;
     for (size_t i = 0; t->regression.cause && r->verdict == VERDICT_INVALID && report_violation(r, i, &v); i++) {
-        if (strcmp(v.cause, t->regression.cause) == 0)
+        if (cause_matches(v.cause, t->regression.cause))
             t->failed_again++;
         else
             add_other_cause(t, v.cause, (json_int_t)(t->options.seed + (uint32_t)r->index));

@@ -34,6 +34,12 @@ static void read_applied(const struct schema_reader *r, void *state) {
     read_counter(r, &out->applied_index);
 }
 
+static void read_count(const struct schema_reader *r, void *count) {
+    int is_integer;
+    lua_Integer number = lua_tointegerx(r->L, -1, &is_integer);
+    if (is_integer && number >= 0) *(struct reported_count *)count = (struct reported_count){(uint64_t)number, true};
+}
+
 static void read_group(const struct schema_reader *r, void *group) {
     if (lua_isstring(r->L, -1)) *(uint64_t *)group = hash_bytes(bytes_str(lua_tostring(r->L, -1)), 0) | 1;
 }
@@ -75,7 +81,11 @@ static void read_role(const struct schema_reader *r, void *state) {
  *| @option durable table|boolean -- `term`, `vote` and `last` as they are on disk, or true if the reported values are
  *|   on disk
  *| @option members table|false -- the configuration that it uses: the `index` of its entry, and lists of the `voters`,
- *|   the `learners`, and in a joint configuration the `old_voters` */
+ *|   the `learners`, and in a joint configuration the `old_voters`
+ *| @option snapshots_installed StatusNumber -- how many snapshots this process has received and installed since it
+ *|   started. The number must stop growing in an [idle cluster](checks.md#the-idle-cluster)
+ *| @option unanswered StatusNumber -- how many client requests this process has handed to its library and has no result
+ *|   for yet, even if their clients have gone. The number must reach 0 in an idle cluster */
 /* Files pass on what the system answered, so a value of another type counts as absent. */
 static const struct schema_field status_fields[] = {
     {"role", SCHEMA_ANY, .read = read_role},
@@ -85,6 +95,9 @@ static const struct schema_field status_fields[] = {
     {"last", SCHEMA_ANY, SCHEMA_AT(struct third_party_node_state, last_index), .read = read_counter},
     {"epoch", SCHEMA_ANY, SCHEMA_AT(struct third_party_node_state, epoch), .read = read_counter},
     {"group", SCHEMA_ANY, SCHEMA_AT(struct third_party_node_state, group), .read = read_group},
+    {"snapshots_installed", SCHEMA_ANY, SCHEMA_AT(struct third_party_node_state, snapshots_installed),
+     .read = read_count},
+    {"unanswered", SCHEMA_ANY, SCHEMA_AT(struct third_party_node_state, unanswered), .read = read_count},
     {"vote"}, /* state_report_read reads this and the following */
     {"last_term"},
     {"commit"},
@@ -140,7 +153,7 @@ void status_query(lua_State *L, uint32_t node, struct third_party_node_state *ou
     lua_pop(L, 1);
     if (!names_role && out->leader == node) out->role = ROLE_LEADER;
     lua_settop(L, result);
-    state_report_read(L, state_of(L)->cluster, services, node, report);
+    state_report_read(L, state_of(L)->cluster, state_of(L)->target, node, report);
 }
 
 /* The first of several leaders stands for all where only one is asked for. */

@@ -30,7 +30,7 @@ bool role_named(const char *name, uint8_t *role) {
 struct report_reader {
     lua_State *L;
     const struct third_party_cluster *cluster;
-    const struct services *services;
+    const struct third_party_target *target;
     struct state_report *out;
 };
 
@@ -63,18 +63,20 @@ static bool read_number(const struct report_reader *r, enum state_field field, u
     return is_integer;
 }
 
-/* A node is given by its number, its name, or its address with or without a port. */
+/* A node is given by its number, its id, its name, or its address with or without a port. */
 static bool read_node(const struct report_reader *r, const char *field, uint8_t *out) {
     int is_integer;
     lua_Integer number = lua_tointegerx(r->L, -1, &is_integer);
     if (is_none(r->L) || (is_integer && number == 0)) return false;
     const char *text = lua_type(r->L, -1) == LUA_TSTRING ? lua_tostring(r->L, -1) : "";
     size_t size = strcspn(text, ":");
-    uint8_t numbered = peer_numbered(r->services, r->cluster->size, r->out->state.node, number);
+    const struct services *services = &r->target->services;
+    uint32_t ids = file_of_node(r->target, r->out->state.node)->ids_per_incarnation;
+    uint8_t numbered = peer_numbered(services, r->cluster->size, r->out->state.node, ids ? number % ids : number);
     for (uint8_t node = 0; node < r->cluster->size; node++) {
         struct address_text address = third_party_address(r->cluster, node);
         bool has_address = size == strlen(address.text) && memcmp(text, address.text, size) == 0;
-        if (node != numbered && strcmp(text, services_node_name(r->services, node).text) != 0 && !has_address) continue;
+        if (node != numbered && strcmp(text, services_node_name(services, node).text) != 0 && !has_address) continue;
         *out = node_of_slot(host_names_slots(r->cluster->names), node);
         return true;
     }
@@ -125,12 +127,14 @@ static void take_role(const struct report_reader *r) {
     lua_pop(r->L, 1);
 }
 
-/* Reads `match` or `next`, which map nodes to indices, into the item of each node. */
+/* Reads `match` or `next`, which map nodes to indices, into the item of each node. It leaves out a place
+ * that is named twice, as with the ids of two incarnations. */
 static void take_progress(const struct report_reader *r, enum state_field field, struct peer_progress *peers) {
     lua_State *L = r->L;
     const char *name = state_field_names[field];
     bool is_table = lua_getfield(L, -1, name) == LUA_TTABLE;
     if (!is_table && !is_none(L)) ignore(r, name, "is not a table of indices by node");
+    uint32_t named = 0;
     if (is_table) lua_pushnil(L);
     for (; is_table && lua_next(L, -2); lua_pop(L, 2)) {
         uint64_t index;
@@ -141,7 +145,8 @@ static void take_progress(const struct report_reader *r, enum state_field field,
             node == r->out->state.node)
             continue;
         *(field == STATE_MATCH ? &peers[node].match : &peers[node].next) = index;
-        *(field == STATE_MATCH ? &peers[node].has_match : &peers[node].has_next) = true;
+        *(field == STATE_MATCH ? &peers[node].has_match : &peers[node].has_next) = !(named >> node & 1);
+        named |= 1u << node;
         r->out->state.given |= 1u << field;
     }
     lua_pop(L, 1);
@@ -222,9 +227,9 @@ static void take_members(const struct report_reader *r) {
     lua_pop(r->L, 1);
 }
 
-void state_report_read(lua_State *L, const struct third_party_cluster *c, const struct services *services,
+void state_report_read(lua_State *L, const struct third_party_cluster *c, const struct third_party_target *t,
                        uint32_t node, struct state_report *out) {
-    const struct report_reader r = {L, c, services, out};
+    const struct report_reader r = {L, c, t, out};
     struct node_state *s = &out->state;
     *out = (struct state_report){.state.node = (uint8_t)node};
     luaL_checkstack(L, 8, nullptr);
@@ -255,7 +260,7 @@ static void refuse_field(const struct schema_reader *r, const char *field, const
 
 struct line_query {
     const struct third_party_cluster *cluster;
-    const struct services *services;
+    const struct third_party_target *target;
     uint32_t node;
     struct bytes object;
     struct state_report *out;
@@ -268,7 +273,7 @@ static int read_object(lua_State *L) {
     lua_pushlstring(L, (const char *)q->object.data, q->object.size);
     lua_call(L, 1, 1);
     luaL_checktype(L, -1, LUA_TTABLE);
-    state_report_read(L, q->cluster, q->services, q->node, q->out);
+    state_report_read(L, q->cluster, q->target, q->node, q->out);
     status_check_names(&(struct schema_reader){L, &q->memory, refuse_field, .context = q->out});
     q->out->state.is_logged = true;
     return 0;
@@ -315,7 +320,7 @@ enum state_line third_party_read_state_line(struct third_party_pool *p, uint32_t
     /* The logger may add more after the object, so this finds its end. */
     json_error_t end;
     json_t *json = json_loads(text, JSON_DISABLE_EOF_CHECK, &end);
-    struct line_query q = {&p->cluster, &p->target->services, node, bytes_of(text, (size_t)end.position), out};
+    struct line_query q = {&p->cluster, p->target, node, bytes_of(text, (size_t)end.position), out};
     bool is_cut = !json && (*text == '{' || !*text) && q.object.size >= strlen(text);
     bool is_read = json && read_in_own_state(p, &q);
     json_decref(json);

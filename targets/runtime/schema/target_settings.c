@@ -227,18 +227,24 @@ static void read_model(const struct schema_reader *r, void *promises) {
 }
 
 /*| @type Promises [target-files/guarantees]
- *| The consistency that a system guarantees.
+ *| What a system guarantees.
  *| @option reads "linearizable"|"stale" = "linearizable" -- with `"stale"`, a read or a read-only transaction may
  *|   return an earlier state. The final reads of a run may be 1 s old
  *| @option transactions string = strict serializability -- the [consistency model](models.md#transactions) for the
  *|   `list-append` and `rw-register` checks, such as `"snapshot-isolation"`
  *| @option byzantine integer = 0 -- how many [Byzantine nodes](../guides/byzantine.md) it tolerates. Hunts give at most
- *|   this many nodes a twin */
+ *|   this many nodes a twin
+ *| @option catches_up boolean = false -- its replicas catch up without a further write. One that stays behind in the
+ *|   [idle cluster](checks.md#the-idle-cluster) then fails `recovers`, instead of getting a note
+ *| @option rotates_leader boolean = false -- a healthy cluster keeps holding elections by design, so they do not fail
+ *|   `recovers` */
 static const char *const read_promise_names[] = {"linearizable", "stale", nullptr};
 static const struct schema_field promise_fields[] = {
     {"reads", SCHEMA_CHOICE, SCHEMA_AT(struct third_party_promises, stale_reads), .choices = read_promise_names},
     {"transactions", SCHEMA_STRING, .read = read_model},
     {"byzantine", SCHEMA_INTEGER, SCHEMA_AT(struct third_party_promises, byzantine), .high = NODES_MAX},
+    {"catches_up", SCHEMA_BOOLEAN, SCHEMA_AT(struct third_party_promises, catches_up)},
+    {"rotates_leader", SCHEMA_BOOLEAN, SCHEMA_AT(struct third_party_promises, rotates_leader)},
     {},
 };
 

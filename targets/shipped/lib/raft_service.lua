@@ -134,6 +134,7 @@ local function basic_fields(command)
     ports = { client = PORT, peer = 7000 },
     promises = function(settings) return { reads = settings.reads == "local" and "stale" or "linearizable" } end,
     rules = "raft",
+    ids_per_incarnation = IDS_PER_INCARNATION, -- for the service's `harrow_state` lines
     failover = 5, -- several rounds of an election
     recovery = 30,
     takes_timeouts = true,
@@ -156,6 +157,15 @@ local function merge(into, from)
   return into
 end
 
+-- A file that replaces `promises` keeps `catches_up`, unless it sets that to false.
+local function with_catching_up(promises)
+  return function(settings, size)
+    local own = promises
+    if type(promises) == "function" then own = promises(settings, size) end
+    return type(own) == "table" and merge({ catches_up = true }, own) or own
+  end
+end
+
 -- `given` has `command` and `offers`, and any fields of a target file, which replace those from here.
 local function make_file(_, given)
   if type(given.command) ~= "table" and not given.node then
@@ -174,6 +184,7 @@ local function make_file(_, given)
 
   file.ready = function(cluster, node) return readiness(file.status(cluster, node)) end
   merge(file, given)
+  file.promises = with_catching_up(file.promises)
   file.settings = merge({ reads = { "barrier", "local" }, snapshots = { 8192, vary = { 5, 50 } } }, given.settings)
   file.command, file.offers = nil, nil
   return file

@@ -29,7 +29,8 @@ enum bug {
     BUGS,
     COMMITS_ALONE /* the reference has no members, so only this and the correct Raft report theirs */
 };
-constexpr uint32_t MEMBER_RULES = 1u << RULE_QUORUM_COMMIT | 1u << RULE_VOTER_ELECTED | 1u << RULE_EQUAL_MEMBERS;
+constexpr uint32_t MEMBER_RULES =
+    1u << RULE_QUORUM_COMMIT | 1u << RULE_VOTER_ELECTED | 1u << RULE_EQUAL_MEMBERS | 1u << RULE_QUORUM_READ;
 
 struct stable {
     uint64_t term, last;

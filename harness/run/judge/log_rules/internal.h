@@ -2,6 +2,7 @@
 #pragma once
 
 #include "harness/run/judge/log_rules/log_rules.h"
+#include "harness/run/judge/service/service.h"
 
 struct rule_finding {
     uint64_t judged, violations; /* how often the rule could be tested, and how often it was broken */
@@ -26,6 +27,7 @@ struct rule_search {
     uint32_t series_count;
     uint64_t loses_data_ns[NODES_MAX]; /* from when on a fault may have taken synced data; own_rules.c sets it */
     struct rule_finding found[LOG_RULES];
+    struct minority_reads reads; /* what breaks quorum_read is an operation, and no report */
 };
 
 bool rule_applies(const struct rule_search *s, enum log_rule rule, uint8_t node);  /* each service names its own */

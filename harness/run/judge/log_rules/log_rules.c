@@ -5,6 +5,10 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+/* Libraries randomize the election timeout up to twice its value, and a lease may last as long. A leader that checks
+ * its quorum once in that time may notice its loss only at the second check. */
+constexpr uint64_t LEASE_TIMEOUTS_MAX = 4;
+
 static bool shows_before(const struct node_state *a, const struct node_state *b) {
     return a->from_ns != b->from_ns ? a->from_ns < b->from_ns : a < b;
 }
@@ -54,6 +58,33 @@ static struct check_result describe_violation(const struct rule_search *s, const
     return out;
 }
 
+static void check_reads(struct rule_search *s) {
+    const struct facts *f = s->facts;
+    if (!(f->states.rules >> RULE_QUORUM_READ & 1) || !f->states.election_timeout_ns || f->setup.target.stale_reads)
+        return;
+    s->reads = find_minority_reads(f, LEASE_TIMEOUTS_MAX * f->states.election_timeout_ns);
+    s->found[RULE_QUORUM_READ].judged = s->reads.asked;
+}
+
+static struct check_result describe_minority_read(const struct rule_search *s) {
+    const struct history *h = s->facts->history;
+    const struct minority_reads *reads = &s->reads;
+    uint32_t op = reads->first;
+    struct check_result out = check_result_new(
+        "log_rules", VERDICT_INVALID,
+        "%s served a read at %.3f s, although its side (%s) had been without a quorum for more than %g s",
+        node_name(h->node[op]).text, ns_to_seconds(h->complete_ns[op]), node_names_of(reads->side).text,
+        ns_to_seconds(LEASE_TIMEOUTS_MAX * s->facts->states.election_timeout_ns));
+    result_cause(&out, CAUSE_MINORITY_READ, "");
+    out.nodes = out.lies_in = 1u << h->node[op];
+    result_period(&out, h->invoke_ns[op], h->complete_ns[op]);
+    out.measured = count_measurement((struct range){reads->served, reads->served}, 0, "violations");
+    out.explanation = xstrdup("This read breaks the rule quorum_read, even if its value was current.\n");
+    out.ops = xmalloc(sizeof *out.ops);
+    out.ops[out.ops_count++] = op;
+    return out;
+}
+
 static struct check_result terms_result(const struct rule_search *s) {
     const struct rule_finding *found = &s->found[RULE_ONE_LEADER];
     struct check_result out;
@@ -88,7 +119,7 @@ static struct check_result describe_evidence(const struct rule_search *s, uint32
                                "JSON object in the same line. The first is from %s",
                                all->unread_lines, plural(all->unread_lines), all->first_unread);
         out.reason = "harrow cannot read a node's state";
-    } else if (tests) {
+    } else if (tests && s->count) {
         out = check_result_valid("log_rules", JUDGED(s->count, "reports"), "%zu report%s kept %s", s->count,
                                  plural(s->count), (char *)names.data);
     } else {
@@ -130,6 +161,7 @@ struct rule_results log_rules_check(const struct facts *f) {
     check_own_rules(&s);
     check_joint_rules(&s);
     check_member_rules(&s);
+    check_reads(&s);
 
     /* A target may name all rules of its protocol, and report only what some of them need. */
     bool can_tell_leaders = !log_rule_lacks(RULE_ONE_LEADER, states_fields(all));
@@ -138,6 +170,7 @@ struct rule_results log_rules_check(const struct facts *f) {
     uint32_t left = others;
     for (enum log_rule rule; (rule = first_broken(&s, left)) != LOG_RULES; left &= ~(1u << rule))
         out.others[out.others_count++] = describe_violation(&s, "log_rules", rule);
+    if (s.reads.served) out.others[out.others_count++] = describe_minority_read(&s);
     if ((others || all->unread_lines) && out.others_count == 0)
         out.others[out.others_count++] = describe_evidence(&s, others);
     struct check_result *first = out.others_count ? &out.others[0] : &out.terms;

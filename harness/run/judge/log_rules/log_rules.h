@@ -8,6 +8,8 @@
  *   member_rules.c the rules that compare a node with the members that it uses
  *   state_table.c  prints states as a table
  *
+ * service/minority_reads.c has the rule quorum_read, which rests on the faults.
+ *
  * No rule assumes that two nodes reported at the same time, or any order between answers to `status` and log lines. */
 #pragma once
 

@@ -20,6 +20,8 @@ struct memory {
     struct promised own;
     struct indices {
         struct said commit, applied, commit_as_leader, match[NODES_MAX];
+        struct said held; /* the highest committed entry that the log is known to have reached */
+        uint64_t last;
     } indices;
 };
 
@@ -68,6 +70,13 @@ static void begin_series(struct walk *w, struct memory *m, const struct node_sta
     m->own = (struct promised){from_earlier_start(durable->term, x), from_earlier_start(durable->vote, x),
                                from_earlier_start(durable->committed, x)};
     if (m->own.committed.by && m->own.committed.by->epoch != x->epoch) m->own.committed = (struct said){};
+    m->indices.held = m->own.committed;
+}
+
+/* A service may answer `status` from a copy of its library's state, which is empty until the library has started. Its
+ * log lines come from the store itself, so they would show a real loss. */
+static bool may_be_unloaded(struct said promise, const struct node_state *x, uint64_t value) {
+    return promise.by && promise.by->is_logged && !x->is_logged && value == 0;
 }
 
 static const char *restart_between(struct said old, const struct node_state *x) {
@@ -99,14 +108,26 @@ static void note_commit(struct said *committed, const struct node_state *x) {
 /* An answer may have read `last` before `commit`, so it is compared only with earlier answers.
  *
  * For example, a node reads last = 10, appends and commits entry 11, and then reads commit = 11. That answer is
- * correct. But a later answer with last = 10 has lost a committed entry. */
-static void test_last(struct rule_search *s, struct said *committed, const struct node_state *x) {
+ * correct. But a later answer with last = 10 has lost a committed entry.
+ *
+ * A line of the log store alone may lag behind those of the state machine: a leader can apply entry 11 before its own
+ * store has entry 10. So such a line is compared only with the committed entries that the store has had. */
+static void test_last(struct rule_search *s, struct memory *m, const struct node_state *x) {
+    struct said *committed = &m->own.committed;
+    bool is_of_store = x->is_logged && !(x->given & (STATE_BIT(COMMIT) | STATE_BIT(APPLIED)));
     if (x->is_logged) note_commit(committed, x);
-    s->contexts[x - s->states].committed = committed->value;
-    if (committed->by && state_has(x, STATE_BIT(LAST)))
-        test_rule(s, RULE_COMMITTED_SURVIVE, x->last >= committed->value, committed->by, x,
-                  "the log of %s ends at %lu, but it has committed %lu%s", node_name(x->node).text, x->last,
-                  committed->value, restart_between(*committed, x));
+    if (state_has(x, STATE_BIT(LAST)))
+        m->indices.last = x->last;
+    else if (state_has(x, STATE_BIT(DURABLE_LAST)))
+        m->indices.last = x->durable_last;
+    if (m->indices.last >= committed->value) m->indices.held = *committed;
+
+    struct said owed = is_of_store ? m->indices.held : *committed;
+    s->contexts[x - s->states].committed = owed.value;
+    if (owed.by && state_has(x, STATE_BIT(LAST)) && !may_be_unloaded(owed, x, x->last))
+        test_rule(s, RULE_COMMITTED_SURVIVE, x->last >= owed.value, owed.by, x,
+                  "the log of %s ends at %lu, but it has committed %lu%s", node_name(x->node).text, x->last, owed.value,
+                  restart_between(owed, x));
     note_commit(committed, x);
 }
 
@@ -177,12 +198,13 @@ static void test_report(struct walk *w, const struct node_state *x, const struct
     if (!context->previous) begin_series(w, m, x);
     if (context->previous && context->previous->epoch != x->epoch) *m = (struct memory){{m->own.term, m->own.vote}};
 
-    if (state_has(x, STATE_BIT(TERM))) test_monotonic(s, RULE_MONOTONIC_TERM, "term", &m->own.term, x, x->term);
+    if (state_has(x, STATE_BIT(TERM)) && !may_be_unloaded(m->own.term, x, x->term))
+        test_monotonic(s, RULE_MONOTONIC_TERM, "term", &m->own.term, x, x->term);
     if (state_has(x, STATE_BIT(COMMIT)))
         test_monotonic(s, RULE_MONOTONIC_COMMIT, "commit index", &m->indices.commit, x, x->commit);
     if (state_has(x, STATE_BIT(APPLIED)))
         test_monotonic(s, RULE_MONOTONIC_APPLIED, "applied index", &m->indices.applied, x, x->applied);
-    test_last(s, &m->own.committed, x);
+    test_last(s, m, x);
     if (context->is_steady && state_has(x, STATE_BIT(TERM) | STATE_BIT(VOTE))) test_vote(s, &m->own.vote, x);
     if (context->is_role_certain && is_leading(x)) test_leader(w, &m->indices, x);
     note_durable(w, x, context);

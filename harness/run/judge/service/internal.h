@@ -135,6 +135,10 @@ static inline bool has_node(uint32_t set, uint8_t node) {
     return node < NODES_MAX && set >> node & 1;
 }
 
+/* minority.c defines these two. Both return a mask of nodes. */
+uint32_t halted_nodes(const struct timeline *t, uint64_t from_ns, uint64_t to_ns);
+uint32_t lasting_minorities(const struct timeline *t, uint64_t from_ns, uint64_t to_ns);
+
 struct owed_wait { /* a time in which the system owed something, and did not deliver it */
     struct range ns;
     uint64_t from_ns, to_ns;

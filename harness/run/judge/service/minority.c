@@ -2,7 +2,7 @@
 #include "harness/run/judge/service/internal.h"
 
 /* Returns the nodes that are dead or paused in all of this time. They cannot take part in a write. */
-static uint32_t halted_nodes(const struct timeline *t, uint64_t from_ns, uint64_t to_ns) {
+uint32_t halted_nodes(const struct timeline *t, uint64_t from_ns, uint64_t to_ns) {
     uint32_t nodes = UINT32_MAX;
     for (const struct period *p = period_at(t, from_ns); nodes && p < t->end && p->from_ns <= to_ns; p++)
         nodes &= p->dead | p->blocked.nodes;
@@ -13,7 +13,7 @@ static uint32_t halted_nodes(const struct timeline *t, uint64_t from_ns, uint64_
  * without its halted nodes. If the sides change, a write can legally reach a majority, one node at a time. For example,
  * n1 of five nodes is first with n2 and then with n3. It is always in a minority, but three nodes have its write. For
  * the same reason, a node counts if it runs for a part of the time. */
-static uint32_t lasting_minorities(const struct timeline *t, uint64_t from_ns, uint64_t to_ns) {
+uint32_t lasting_minorities(const struct timeline *t, uint64_t from_ns, uint64_t to_ns) {
     const struct period *first = period_at(t, from_ns);
     uint32_t nodes = to_ns < t->facts->end_ns ? first->members : 0, running = ~halted_nodes(t, from_ns, to_ns);
     for (const struct period *p = first; nodes && p < t->end && p->from_ns <= to_ns; p++) {

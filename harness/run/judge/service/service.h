@@ -9,6 +9,7 @@
  *   outages.c      available and majority_serves
  *   waits.c        how long clients waited, for those two and for `recovers`
  *   minority.c     minority_refuses
+ *   minority_reads.c  the rule quorum_read of a replicated log
  *   leaders.c      new_leader and stable_leader
  *   indices.c      lag and catches_up
  *   performance.c  latency, throughput, success and messages
@@ -28,6 +29,13 @@ bool service_rests_on_assumed_failover(const struct service_check *k);
 
 /* Whether nodes were cut off from the majority, and each time all clients turned to other nodes. */
 bool clients_left_minorities(const struct facts *f);
+
+struct minority_reads {
+    uint64_t asked, served;
+    uint32_t first, side; /* of those that were served: the first operation, and the running nodes on its node's side */
+};
+/* Counts the reads of nodes that had no quorum from lease_ns before the read until its end. */
+struct minority_reads find_minority_reads(const struct facts *f, uint64_t lease_ns);
 
 struct owed_time {
     uint64_t limit_ns; /* of the check; 0 if it is skipped */

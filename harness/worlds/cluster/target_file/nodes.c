@@ -239,6 +239,8 @@ static struct observation observation_of(const struct cluster *c, uint8_t node,
                                 .role_seen = s->role_seen && !is_silent,
                                 .role_from_ns = run_time_ns(c, s->role_from_ns),
                                 .role_to_ns = run_time_ns(c, s->role_to_ns),
+                                .snapshots_installed = s->snapshots_installed,
+                                .unanswered = s->unanswered,
                                 .group = group_of(c, node, s->group)};
 }
 
