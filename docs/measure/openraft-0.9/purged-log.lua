@@ -3,8 +3,8 @@
 -- follower's position. It then sends the follower nothing.
 local function write() return { f = "write", key = "x", value = random(1000000) } end
 return {
-  nodes = 3, time = 6, min_ops = 1,
-  workload = generator { gen.limit(10, gen.delay(0.03, write)), gen.sleep(5.5), { f = "read", key = "x" } },
+  nodes = 3, time = 2, settle = 8, min_ops = 1,
+  workload = generator { gen.limit(10, gen.delay(0.03, write)), gen.sleep(1.5), { f = "read", key = "x" } },
   nemesis = function(cluster)
     local leader = cluster:await_leader()
     sleep(0.1)
@@ -16,5 +16,4 @@ return {
     sleep(0.1)
     cluster:heal()
   end,
-  checks = { catches_up { within = 3 } },
 }

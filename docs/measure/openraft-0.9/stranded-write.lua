@@ -1,7 +1,7 @@
 -- harrow: --seed 1
 -- An isolated leader holds writes until a snapshot replaces their entries. It never answers them.
 return {
-  nodes = 3, time = 7, min_ops = 1, client = { timeout = 0.3 },
+  nodes = 3, time = 7, settle = 8, min_ops = 1, client = { timeout = 0.3 },
   workload = register { rate = 30, mix = { write = 1 } },
   nemesis = function(cluster)
     sleep(0.5)
