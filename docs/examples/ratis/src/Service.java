@@ -6,6 +6,7 @@ import java.io.File;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -50,6 +51,7 @@ public final class Service {
     private final Store store = new Store();
     private final ClientId client = ClientId.randomId(); // new at each start, or Ratis would take a call for a retry
     private final AtomicLong calls = new AtomicLong();
+    private final AtomicLong unanswered = new AtomicLong();
     private final boolean readsLocally;
     private final RaftServer server;
     private final RaftServer.Division division;
@@ -83,10 +85,13 @@ public final class Service {
         p.set("raft.server.snapshot.retention.file.num", "2");
         p.set("raft.server.log.purge.upto.snapshot.index", "true");
         p.set("raft.server.log.purge.gap", "1");
+        p.set("raft.server.log.purge.preservation.log.num", env.get("KEPT_ENTRIES"));
+        p.set("raft.server.log.appender.snapshot.chunk.size.max", env.get("SNAPSHOT_CHUNK"));
+        p.set("raft.server.log.queue.element-limit", env.get("LOG_QUEUE"));
 
         // Ratis purges only whole segments, so a short run needs small ones.
-        p.set("raft.server.log.segment.size.max", "4KB");
-        p.set("raft.server.log.preallocated.size", "4KB");
+        p.set("raft.server.log.segment.size.max", env.get("SEGMENT_SIZE"));
+        p.set("raft.server.log.preallocated.size", env.get("SEGMENT_SIZE"));
         p.set("raft.server.log.appender.buffer.byte-limit", "64KB");
         p.set("raft.server.log.write.buffer.size", "128KB");
         return p;
@@ -103,14 +108,20 @@ public final class Service {
     }
 
     private Answer submit(RaftClientRequest.Type type, String message) throws IOException {
-        return answerTo(server.submitClientRequest(RaftClientRequest.newBuilder()
-                                                       .setClientId(client)
-                                                       .setServerId(server.getId())
-                                                       .setGroupId(GROUP)
-                                                       .setCallId(calls.incrementAndGet())
-                                                       .setType(type)
-                                                       .setMessage(Message.valueOf(message))
-                                                       .build()));
+        RaftClientRequest request = RaftClientRequest.newBuilder()
+                                        .setClientId(client)
+                                        .setServerId(server.getId())
+                                        .setGroupId(GROUP)
+                                        .setCallId(calls.incrementAndGet())
+                                        .setType(type)
+                                        .setMessage(Message.valueOf(message))
+                                        .build();
+        unanswered.incrementAndGet();
+        try {
+            return answerTo(server.submitClientRequest(request));
+        } finally {
+            unanswered.decrementAndGet();
+        }
     }
 
     private Answer read(String key) throws IOException {
@@ -143,15 +154,30 @@ public final class Service {
             new SetConfigurationRequest(client, server.getId(), GROUP, calls.incrementAndGet(), change.build())));
     }
 
+    private static List<RaftPeerId> ids(Collection<RaftPeer> peers) {
+        return peers.stream().map(RaftPeer::getId).toList();
+    }
+
+    /** The initial configuration has no index, but the first entry of the log repeats it. */
+    private static String describe(RaftConfiguration members) {
+        return "{\"index\": " + Math.max(members.getLogEntryIndex(), 0) +
+            ", \"voters\": " + ids(members.getCurrentPeers(RaftPeerRole.FOLLOWER)) +
+            ", \"old_voters\": " + ids(members.getPreviousPeers(RaftPeerRole.FOLLOWER)) +
+            ", \"learners\": " + ids(members.getCurrentPeers(RaftPeerRole.LISTENER)) + "}";
+    }
+
     private Answer status() throws IOException {
         DivisionInfo info = division.getInfo();
         if (!info.isAlive()) return new Answer(503, "the server has closed");
         RaftLog log = division.getRaftLog();
+        log.getNextIndex(); // waits for a busy log here, because waiting under the lock below would block Ratis
         StringBuilder json = new StringBuilder("{").append(store.status());
+        json.append(", \"snapshots_installed\": " + store.snapshotsInstalled + ", \"unanswered\": " + unanswered);
         synchronized (division) { // Ratis holds this lock while it changes the role and the term
             String role = info.isLeader() ? "leader" : info.isCandidate() ? "candidate" : "follower";
             json.append(", \"role\": \"" + role + "\", \"term\": " + info.getCurrentTerm());
             json.append(", \"leader\": " + Objects.toString(info.getLeaderId(), "0"));
+            json.append(", \"members\": " + describe(division.getRaftConf()));
             RaftStorageMetadata stored = division.getRaftStorage().getMetadataFile().getMetadata();
             String vote = ", \"vote\": \"" + stored.getVotedFor() + "\"";
             json.append(", \"durable\": {\"term\": " + stored.getTerm() + vote + "}");

@@ -11,11 +11,15 @@ import java.util.List;
 import java.util.Map;
 import java.util.StringJoiner;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicLong;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.proto.RaftProtos.RaftConfigurationProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerProto;
 import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftGroupMemberId;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.server.DivisionInfo;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.storage.FileInfo;
@@ -37,9 +41,11 @@ final class Store extends BaseStateMachine {
     static final String MISMATCH = "mismatch";
 
     final CompletableFuture<Void> stopped = new CompletableFuture<>();
+    final AtomicLong snapshotsInstalled = new AtomicLong();
     private final SimpleStateMachineStorage snapshots = new SimpleStateMachineStorage();
     private Map<String, String> values = new HashMap<>();
     private String members = ""; // the answer to GET /members
+    private DivisionInfo info;
 
     static String encode(Map<String, String> fields) {
         StringJoiner text = new StringJoiner("&");
@@ -71,6 +77,25 @@ final class Store extends BaseStateMachine {
             values.hashCode() + "\"";
     }
 
+    /** Shows harrow a state that may be gone before its next GET /status. Hold the lock that protects the fields. */
+    private static void logState(String fields) {
+        System.out.println("{\"harrow_state\": {" + fields + "}}");
+    }
+
+    /** Ratis holds the lock of the role and the term. */
+    @Override
+    public void notifyLeaderChanged(RaftGroupMemberId self, RaftPeerId leader) {
+        String role = info.isLeader() ? "leader" : "follower";
+        logState("\"role\": \"" + role + "\", \"term\": " + info.getCurrentTerm());
+    }
+
+    /** Ratis calls this for the entries that are not commands. */
+    @Override
+    public synchronized void notifyTermIndexUpdated(long term, long index) {
+        updateLastAppliedTermIndex(term, index);
+        logState(status());
+    }
+
     @Override
     public CompletableFuture<Message> query(Message key) {
         return CompletableFuture.completedFuture(Message.valueOf(get(key.getContent().toStringUtf8())));
@@ -82,7 +107,7 @@ final class Store extends BaseStateMachine {
         Map<String, String> command = decode(entry.getStateMachineLogEntry().getLogData().toStringUtf8());
         boolean matches = !command.containsKey("old") || command.get("old").equals(get(command.get("name")));
         if (matches) values.put(command.get("name"), command.get("value"));
-        updateLastAppliedTermIndex(entry.getTerm(), entry.getIndex());
+        notifyTermIndexUpdated(entry.getTerm(), entry.getIndex());
         return CompletableFuture.completedFuture(Message.valueOf(matches ? "" : MISMATCH));
     }
 
@@ -122,6 +147,7 @@ final class Store extends BaseStateMachine {
     @Override
     public void initialize(RaftServer server, RaftGroupId group, RaftStorage storage) throws IOException {
         super.initialize(server, group, storage);
+        info = server.getDivision(group).getInfo();
         snapshots.init(storage);
         getLifeCycle().startAndTransition(() -> restore(snapshots.getLatestSnapshot()), IOException.class);
     }
@@ -136,6 +162,7 @@ final class Store extends BaseStateMachine {
     @Override
     public void reinitialize() throws IOException {
         getLifeCycle().startAndTransition(() -> restore(snapshots.loadLatestSnapshot()), IOException.class);
+        snapshotsInstalled.incrementAndGet();
     }
 
     @Override
@@ -157,5 +184,6 @@ final class Store extends BaseStateMachine {
         members = lines.get(0);
         values = decode(lines.get(1));
         setLastAppliedTermIndex(snapshot.getTermIndex());
+        logState(status());
     }
 }
