@@ -27,7 +27,8 @@ const char *const io_kind_names[IO_KINDS] = {"sync", "rename", "unlink", "send"}
  *| - In simulated time, harrow sees the system calls, on any file. `sync` and `syncfs` count too, but libaio does not.
  *|   `before` also counts a call that then fails. Waiting for a step can shift the timing of all nodes.
  *| - In real time, harrow sees only the files on the node's disk. A write with `O_SYNC` has stored its data in the
- *|   cache when its sync begins.
+ *|   cache when its sync begins. The disk holds a call for at most 10 s, which matters only if harrow itself stands
+ *|   still. It may then also miss steps in its count.
  *| - In real time, harrow sees a send when its last packet reaches the switch. The thread is not held, and
  *|   `before send` is refused.
  *|

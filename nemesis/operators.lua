@@ -4,22 +4,14 @@ local core = ...
 local args = core.import("nemesis/arguments.lua")
 local lib = core.import("nemesis/cluster.lua")
 local members = core.import("nemesis/members.lua")
+local waits = core.import("nemesis/waits.lua")
+local wait_until, await_caught_up = waits.wait_until, waits.await_caught_up
 local names, contains, without, none = core.names, core.contains, core.without, args.none
 local operator = {}
 
 local POLL_SECONDS = 0.02
 local STATUS_AGE_SECONDS = 0.5 -- the status of a process is at most this old, unless the node hangs
 local TRANSFER_SECONDS, TRANSFER_TRIES = 2, 3
-
--- Returns whether the condition held within `seconds`, which is by default for ever.
-local function wait_until(condition, seconds)
-  local deadline = now() + (seconds or math.huge)
-  while not condition() do
-    if now() >= deadline then return false end
-    sleep(POLL_SECONDS)
-  end
-  return true
-end
 
 local function mark(text, complete) core.step(text, complete, true) end
 
@@ -71,29 +63,6 @@ local function procedure(text, options, needs, body)
     mark(text, true)
     print(text .. " is complete")
   end)
-end
-
-local function highest(cluster, index, kind)
-  local most = 0
-  for _, node in ipairs(cluster.nodes) do
-    local status = core.status(node)
-    if status.up and status.kind == kind then most = math.max(most, status[index]) end
-  end
-  return most
-end
-
--- Waits until each member runs, and has applied what any of them had applied when it ran. Shards have no common index.
-local function await_caught_up(cluster)
-  for _, node in ipairs(cluster.nodes) do
-    local goal
-    wait_until(function()
-      local status = core.status(node)
-      if status.dead or not contains(cluster.nodes, node) then return true end
-      if not status.up or status.paused then return false end
-      goal = goal or core.leaders() and 0 or highest(cluster, "applied_index", status.kind)
-      return status.applied_index >= goal
-    end)
-  end
 end
 
 -- If one of the nodes `from` leads, asks it to hand over to a voter that is not among them.
@@ -379,7 +348,7 @@ local function await_current_leader(cluster)
   while true do
     sleep(STATUS_AGE_SECONDS)
     local leader = core.leader()
-    local goal = leader and highest(cluster, "last_index", core.status(leader).kind)
+    local goal = leader and waits.highest(cluster, "last_index", core.status(leader).kind)
     local function is_current() return core.leader() == leader and core.status(leader).applied_index > goal end
     if leader and wait_until(is_current, 2) and not wait_until(function() return not is_current() end, 0.5) then
       return leader

@@ -269,18 +269,19 @@ function Cluster:await_leader(timeout)
   return report_leader(self, await_leader(self, timeout or 30))
 end
 
---| @function Cluster:await(moment, who?) -> integer
+--| @function Cluster:await(moment, who?, timeout?) -> integer
 --| Waits until a node reaches a [moment](hunts.md#moments), and returns that node. The selector `"there"` then
---| means that node.
+--| means that node. Returns nil after the timeout.
 --| @arg moment string -- a name that `harrow moments TARGET` lists, or a step such as `"before sync 2"`
 --| @arg who Who = "all" -- the nodes to watch for the moment
+--| @arg timeout seconds = no limit -- the longest wait
 --| @example cluster:kill("leader")
 --| cluster:await("a leader was elected")
 --| cluster:during(process.pause("there"), 1)
-function Cluster:await(moment, who)
-  self.there = core.await { moment = moment, nodes = who and self:pick(who) or everyone(self) }
-  self.some_peers = nil
-  return self.there
+function Cluster:await(moment, who, timeout)
+  local node = core.await({ moment = moment, nodes = who and self:pick(who) or everyone(self) }, timeout)
+  if node then self.there, self.some_peers = node, nil end
+  return node
 end
 
 -- Also returns whether the leader may be among them. During an election, it cannot.

@@ -407,7 +407,7 @@ static void add_early_stop(const struct cli *c, struct source *source, struct ru
     script_free(s);
 }
 
-/* The generated tests of overload and the focused runs have fixed settings; see choose_row in draw/overload.lua. */
+/* The generated tests of overload and the focused runs have fixed settings; see choose_row in draw/fixed_runs.lua. */
 static bool leaves_out_overload(const struct cli *c, const struct run_options *o) {
     if (c->arguments_count || !o->target->runs_in_process || cli_real_time(c)) return false;
     size_t harmless = sets_find(o->sets, o->sets_count, "known_bugs") != nullptr;

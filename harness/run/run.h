@@ -27,8 +27,8 @@ struct journal_event {
     char moment[128];         /* the protocol moment that the nemesis awaited from at_ns on, or "" */
     uint8_t moment_node;
     uint64_t waited_ns;
-    uint32_t nemesis; /* as in struct script_cluster */
-    uint8_t leader;   /* just before the event; NODE_NONE if harrow knew none */
+    uint32_t nemesis, episode; /* as in struct script_cluster */
+    uint8_t leader;            /* just before the event; NODE_NONE if harrow knew none */
 };
 struct journal {
     struct journal_event *events; /* the owner of the journal frees this array */

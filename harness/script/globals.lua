@@ -13,6 +13,7 @@ local modules = {
   { "nemesis/clock.lua", { "clock" }, preloaded = true },
   { "nemesis/disk.lua", { "disk" }, preloaded = true },
   { "nemesis/timeline.lua", { "timeline" } },
+  { "nemesis/episodes.lua", { "episodes" } },
   { "nemesis/dns.lua", { "dns" } },
   { "nemesis/churn.lua", { "churn" } },
   { "nemesis/upkeep.lua", { "upkeep" } },

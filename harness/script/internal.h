@@ -56,6 +56,7 @@ struct nemesis {
     uint64_t counted_ns; /* when the count of resumes began */
     uint32_t resumes;    /* how often the nemesis was resumed since then */
     struct awaited_moment moment;
+    uint32_t ticket;      /* of the two wake-ups of an await with a timeout, or 0; see core_await */
     bool is_own;          /* the user wrote its function */
     uint32_t decided;     /* its calls of expect() that held or failed in the run */
     bool repeats;         /* it is in a further round of a loop with such a call */
@@ -123,6 +124,7 @@ struct script_loading {                    /* what loading takes and collects */
     bool wants_lines;                      /* an error is about a field, whose line only base/lua/lines.h can find */
     bool finds_lines;                      /* this load repeats one that wanted lines */
     struct prng prng, between_prng;
+    uint64_t decision;        /* a hash of the names of the decisions that the generator is making; see streams.c */
     struct between *betweens; /* the results of between() */
     size_t betweens_count, betweens_capacity;
 };
@@ -140,6 +142,7 @@ struct script_workload {
 };
 
 struct script_nemeses {
+    uint32_t tickets;  /* how many nemeses have got one */
     int functions_ref; /* registry reference of the scenario's list of nemesis functions */
     struct nemesis slots[NEMESES_MAX];
     uint32_t count, started;

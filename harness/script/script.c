@@ -82,8 +82,10 @@ static void push_core_table(lua_State *L) {
     core_open(L);
     luaL_setfuncs(L, nemesis_core, 0);
     luaL_setfuncs(L, needs_core, 0);
+    luaL_setfuncs(L, phases_core, 0);
     luaL_setfuncs(L, drawn_faults_core, 0);
     luaL_setfuncs(L, generated_core, 0);
+    luaL_setfuncs(L, streams_core, 0);
     luaL_setfuncs(L, shape_query_core, 0);
     luaL_setfuncs(L, target_core, 0);
     luaL_setfuncs(L, tasks_core, 0);

@@ -234,6 +234,8 @@ struct script_cluster {
     struct fault_scope *scopes;    /* one for each fault of the history */
     bool skips_changes;            /* the run may record a change of the members without making it */
     bool is_over;                  /* a nemesis has asked for the end of the main phase */
+    bool is_idle;                  /* a nemesis has asked that the workload starts no operations for now */
+    uint32_t episode;              /* how many episodes have begun; see nemesis/episodes.lua */
     uint32_t nemesis;              /* the index in the scenario's list of the one that is running, or of its ancestor */
     int (*begin)(struct script_cluster *c, struct fault_request request, uint32_t *fault, struct error *e);
     /* Returns false if the fault is not active. Otherwise sets how often it had an effect. */

@@ -118,7 +118,7 @@ struct edit { /* a numbered list of possible changes to a plan, the largest chan
     bool (*apply)(struct plan *p, uint32_t n); /* returns false if change n would have no effect */
 };
 extern const struct edit edits_that_remove[], edits_that_simplify[]; /* each array ends with a row of NULLs */
-extern const struct edit edits_of_nemeses[];
+extern const struct edit edits_of_episodes[], edits_of_nemeses[];
 extern const struct edit edits_that_add[];    /* these add time or operations for unknown checks */
 uint32_t plan_founders(const struct plan *p); /* the number of nodes at the start */
 

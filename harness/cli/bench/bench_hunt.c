@@ -126,11 +126,14 @@ int bench_hunt(struct cli *c) {
     struct error e = {};
     const struct target *t = c->given[OPTION_TARGET] ? target_get(bench_target_name(c), &e) : nullptr;
     if (c->given[OPTION_TARGET] && !t) return cli_fail(EXIT_USAGE, c, &e);
+    if (c->given[OPTION_BUGS] && (!t || t->runs_in_process))
+        return cli_usage(c, "--bugs needs the --target that has these bugs, such as a target file");
     bool planted = !t || t->runs_in_process, real = t ? !planted : c->arguments_count == 1;
     if (!planted && c->arguments_count > 2) return cli_usage(c, "the hunt of a real system takes at most one scenario");
     json_t *result = json_object(), *systems = json_array();
     int status = planted ? bench_planted_bugs(c, result) : EXIT_VALID;
-    if (real && !status && bench_known_bugs(c, c->arguments_count > 1 ? c->arguments[1] : "anything", systems, &e))
+    const char *scenario = c->arguments_count > 1 ? c->arguments[1] : "anything";
+    if (real && !status && (c->given[OPTION_BUGS] ? bench_listed_bugs : bench_known_bugs)(c, scenario, systems, &e))
         status = cli_fail(EXIT_USAGE, c, &e);
     json_object_set_new(result, "systems", systems);
     if (status == EXIT_USAGE)

@@ -1,6 +1,7 @@
 /* Recognizes a failed run as a known bug: by the operations that its check names, and by the servers' own logs. */
 #include "harness/cli/bench/known_bugs.h"
 
+#include "harness/cli/bench/listed_bugs.h"
 #include "history/lists.h"
 
 #define NO_OP UINT32_MAX
@@ -253,8 +254,10 @@ static bool has_cause(const struct check_result *check, const char *cause) {
 }
 
 const struct known_bug *known_bug_of(const struct known_system *system, const struct failed_run *run) {
-    for (const struct known_bug *bug = system->bugs; bug->name; bug++)
+    for (const struct known_bug *bug = system->bugs; bug->name; bug++) {
+        if (bug->symptoms && listed_bug_fits(bug, run)) return bug;
         for (size_t i = 0; i < BUG_CAUSES_MAX && bug->causes[i]; i++)
             if (has_cause(run->check, bug->causes[i]) && bug->evidence(run)) return bug;
+    }
     return nullptr;
 }

@@ -4,6 +4,7 @@
 #include "harness/search/search.h"
 
 #define BUG_CAUSES_MAX 5
+#define BUGS_MAX 64u /* of one system, so that a set of them is one word */
 
 struct failed_run {
     const struct check_result *check; /* that decided the verdict */
@@ -16,6 +17,9 @@ struct known_bug {
     bool in_mind;
     bool (*evidence)(const struct failed_run *run);
     const char *causes[BUG_CAUSES_MAX];
+    /* A bug from a file (listed_bugs.h) has these in place of the last two. */
+    struct symptoms *symptoms;
+    const char *setting; /* of the target, which switches the bug on; may be NULL */
 };
 
 struct known_system {

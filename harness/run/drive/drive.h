@@ -153,6 +153,8 @@ struct loop {
     bool abandons;                  /* a recipe ends with an unknown outcome instead of taking a further step */
     struct completion probe;        /* how the last probe ended */
     bool issue_pending;             /* a wake-up for the current instant is pending */
+    bool is_idle;                   /* an episode keeps the workload from starting operations, */
+    uint64_t idle_ns, resumed_ns;   /* since then; and when it last let the workload go on, or 0 */
     uint64_t workload_end_ns;       /* just after its last operation, if the main phase went on for the faults; or 0 */
     uint64_t until_ns;              /* no operation starts from this time on */
     uint64_t timer_ns;              /* the earliest pending wake-up, or UINT64_MAX */

@@ -43,6 +43,7 @@ struct gen_context loop_context(const struct runner *r) {
         .history = r->history,
         .layout = r->loop.layout,
         .surges = r->loop.final_phase ? nullptr : &r->scenario->surges,
+        .resumed_ns = r->loop.resumed_ns,
     };
 }
 
@@ -241,7 +242,7 @@ static bool detect_endless_loop(struct runner *r);
 
 /* Starts all operations that are due. If no client is free, the next completion calls this again. */
 static void issue_due_operations(struct runner *r) {
-    if (now_ns(r) >= r->loop.until_ns) return;
+    if (now_ns(r) >= r->loop.until_ns || r->loop.is_idle) return;
     while (r->loop.generator && !r->loop.generator_done && r->halt == HALT_NONE &&
            r->loop.clients_free > r->loop.reserved) {
         struct gen_context c = loop_context(r);
@@ -379,6 +380,13 @@ static bool detect_endless_loop(struct runner *r) {
     return true;
 }
 
+static void follow_idleness(struct runner *r) {
+    if (r->loop.is_idle == r->injector.base.is_idle) return;
+    r->loop.is_idle = r->injector.base.is_idle;
+    *(r->loop.is_idle ? &r->loop.idle_ns : &r->loop.resumed_ns) = now_ns(r);
+    schedule_issue(r);
+}
+
 static void on_wake(void *ctx, uint64_t tag) {
     struct runner *r = ctx;
     if (tag == TAG_PROBE) return;
@@ -391,6 +399,7 @@ static void on_wake(void *ctx, uint64_t tag) {
     if (tag & SCRIPT_TAG) {
         if (script_wake(r->script, tag, &r->failure)) loop_halt(r, HALT_SCRIPT);
         if (r->injector.base.is_over && !r->main_end_ns && r->halt == HALT_NONE) loop_halt(r, HALT_DONE);
+        if (!r->main_end_ns) follow_idleness(r);
         cut_off_watch(r);
         if (r->loop.workload_end_ns && !r->main_end_ns) finish_if_idle(r);
         return;
@@ -576,6 +585,8 @@ static void run_slice(struct runner *r, uint64_t until_ns) {
 static void stop_generator(struct runner *r, struct generator *g) {
     struct gen_context c = loop_context(r);
     if (c.now_ns > r->loop.until_ns) c.now_ns = r->loop.until_ns;
+    if (r->loop.is_idle) c.now_ns = r->loop.idle_ns; /* no request has been due since then */
+    r->loop.is_idle = false;
     if (r->halt == HALT_SCRIPT || r->halt == HALT_BROKEN || !g->ops->stop) return;
     if (g->ops->stop(g, &c, &r->failure)) r->halt = HALT_SCRIPT;
 }

@@ -42,7 +42,8 @@ end
 --| It also lowers the default of `min_ops`, the number of operations that must succeed, from 500 to 1.
 --|
 --| `anything {}` generates no membership changes and no operator procedures, such as rolling restarts. To get them, add
---| a second nemesis, as in `nemesis = { anything {}, churn {} }`.
+--| a second nemesis, as in `nemesis = { anything {}, churn {} }`. Its episodes never pause your workload, or end the
+--| run early.
 --|
 --| A generated fault may hit a link or disk that your workload never uses. The `faults` check reports this fault as
 --| "left out", and the run can still be valid. The verdict is unknown only if none of the faults had an effect.
@@ -94,33 +95,12 @@ end
 -- The loader reports a field with a wrong value later, so the draw only has to get past it.
 local function positive(value) return type(value) == "number" and value > 0 and value < 1e6 and value or nil end
 
--- These two return the nemeses and the length of the run. `fixed_time` is the scenario's own, if any.
-local function node_program_faults(nodes, fixed_time)
-  local programs = core.import("harness/script/workloads/maelstrom_scenarios.lua")
-  local pace = math.min(choose(programs.paces), (fixed_time or math.huge) / 3)
-  return programs.draw_nemeses(nodes, pace, options.faults or "any"), fixed_time or 8 + 3 * pace
-end
-
-local function cluster_faults(d, cluster, fixed_time)
-  local aims, schedules = core.import("harness/script/draw/aims.lua"), core.import("harness/script/draw/schedules.lua")
-  local time, parts = fixed_time or math.ceil(math.max(10, 25 * math.min(cluster.timeout, 3))), aims.find(d, cluster)
-  d = d:with(parts.conditions):with { membership = false, byzantine = false, lying = false } -- for the scenario to list
-  local faults = d:offered(core.import("harness/script/draw/faults.lua").rows(d, cluster, parts), "faults", true)
-  local run = { size = {}, cluster = cluster, parts = parts, offer = { faults = faults }, theme = {},
-    workload = {}, load = {}, times = { time = time, calm = math.min(3 * cluster.timeout + 2, time / 4) },
-    words = aims.words(cluster, parts) }
-
-  local pool, out = schedules.choose_pool(d, run), schedules.writer(run)
-  schedules.add_faults(d, run, pool, out)
-  schedules.add_upkeep(d, run, pool, out)
-  return out, time
-end
-
 -- Returns the source text of the faults and the seed's choices, or nothing if there is nothing to draw.
 local function draw(scenario, default_nodes, default_timeout)
   if result or not written_nemeses(scenario) then return end
   use_settings(type(scenario.settings) == "table" and scenario.settings or {})
-  local d, fixed_time = core.import("harness/script/draw/draw.lua").new(options):with_target(), positive(scenario.time)
+  local d, fixed_time = core.import("harness/script/draw/draw.lua").new(options), positive(scenario.time)
+  d:look_at_target()
   local cluster = type(scenario.cluster) == "table" and scenario.cluster or {}
   local nodes = math.tointeger(positive(scenario.nodes) or default_nodes) or default_nodes
   local timeout = positive(cluster.election_timeout) or d.bundled and default_timeout or d.stated_timeout(d.stated)
@@ -133,13 +113,14 @@ local function draw(scenario, default_nodes, default_timeout)
     core.fail("anything: `services` and `outlast` need a target with services", options.written,
       options.services and "services" or "outlast")
   elseif supports "maelstrom" and not d.bundled then
-    nemeses, time = node_program_faults(nodes, fixed_time)
+    nemeses, time = core.import("harness/script/draw/node_programs.lua").faults(nodes, fixed_time, options.faults)
   else
-    nemeses, time = cluster_faults(d, { nodes = nodes, timeout = timeout }, fixed_time)
+    nemeses, time = core.import("harness/script/draw/scenario.lua").faults(d, { nodes = nodes, timeout = timeout },
+      fixed_time)
   end
   settle = positive(scenario.settle) or math.min(settle or d.settle_time(timeout, time, d.stated.recovery), 86400)
-  return ("drawn_faults { -- what anything {} stands for\n  time = %g, settle = %g,\n  nemesis = {\n%s  },\n}\n")
-    :format(time, settle, table.concat(nemeses)), d.choices
+  local data = core.import("harness/script/draw/data.lua")
+  return data.print(data.calls().drawn_faults { time = time, settle = settle, nemesis = nemeses }), d.choices
 end
 
 -- Puts the drawn nemeses at the end of the scenario's list, and returns their number. A shrunk scenario has replaced

@@ -1,55 +1,49 @@
--- The faults that a hunt draws for one cluster. draw.lua explains the fields that all rows have. These are for faults:
+-- The faults that a hunt generates for one cluster. draw.lua explains the fields that all rows have, and aims.lua the
+-- argument of `make`. These are for faults:
+--   strikes     its weight in an episode, by default 1; `weight` is that in a storm
 --   mild        it changes only messages and syncs that happen, so it has no effect on a node that is silenced
 --   crashes     it ends what other faults can do to its node
---   focus       it needs the node "there"
+--   may_crash   it has a crash among its parts
+--   on          it needs the node "there", and a storm chooses that from these nodes; true for any
 --   alone       it is never a part of a combined fault
+--   is_episode  `make` returns an episode instead of a fault; only a storm uses it
 --   waits       what it waits for may never come
 --   loses_data  its node needs the others to get its data back
 --   lasting     its node may not count for a majority afterwards
 local core = ...
-local text = core.import("harness/script/draw/code.lua")
-local code, either, T, name_from, present = text.code, text.either, text.timeouts, text.name_from, text.present
-local tagged, leader = text.tagged, text.word "leader"
-local power_loss, stall = tagged("power", "disk.power_loss"), tagged("writes", "disk.stall")
-local one, some, pair, links = text.word "one", text.word "some", text.word "pair", text.word "links"
-local clientside, expendable, doomed = text.word "clientside", text.word "expendable", text.word "doomed"
+local Draw = core.import("harness/script/draw/draw.lua")
+local data = core.import("harness/script/draw/data.lua")
+local pick, either = Draw.pick, Draw.either
+local process, partition, network = data.calls "process", data.calls "partition", data.calls "network"
+local disk, clock, all_of, staggered = data.calls "disk", data.calls "clock", data.calls().all_of,
+  data.calls().staggered
+
+local function restart(who) return process.restart(who, { down = 0.01 }) end
 
 -- The nodes of a third-party system may send each other only datagrams, but its clients mostly have connections.
-local reset_there = 'network.reset { nodes = "there", clients = true }'
+local function reset(x, who) return network.reset { nodes = who, clients = not x.d.bundled or nil } end
 
 -- A network fault on up to three kinds of messages, since most kinds are rarely sent.
-local function on_messages(fault, fields)
-  local parts = {}
-  for i, name in ipairs(shuffle(message_names())) do
-    if i > 3 then break end
-    parts[i] = code("network.%s { %s, message = %s%s }", fault, fields, name_from { name }, i > 1 and links or "")
+local function on_messages(x)
+  local fault, options = table.unpack(pick({ network.loss, { p = pick(0.5, 1, 1) } }, { network.duplicate, { p = 1 } },
+    { network.late, { p = pick(0.5, 1), by = { x:T(1), x:T(3, 10) } } },
+    { network.late, { p = 1, nth = random(3), by = { x:T(1), x:T(10) } } }))
+  local parts = { table.unpack(shuffle(message_names()), 1, 3) }
+  for i, name in ipairs(parts) do
+    local own = data.merge({ message = name }, options)
+    parts[i] = fault(i > 1 and x:links(own) or own)
   end
-  return code("all_of(%s)", text.joined(parts, ",\n        "))
+  return all_of(table.unpack(parts))
 end
 
--- A function that stops a process, or false if none may be used.
+-- Returns a function that stops a process, or false if none may be used.
 local function way_to_stop(d)
-  local kill, pause = d:may_use "kill" and "process.kill", d:may_use "pause" and not d.avoid and "process.pause"
-  local terminate = d:may_use "stop" and "process.terminate"
+  local kill, pause = d:may_use "kill" and process.kill, d:may_use "pause" and not d.avoid and process.pause
+  local terminate = d:may_use "stop" and process.terminate
   return (kill or terminate or pause) and either(kill, kill, terminate, pause, pause)
 end
 
-local function on_programs(nodes, parts, stop)
-  local forms = {}
-  for i, name in ipairs(stop and parts.programs or {}) do
-    local ids = parts.holders[name]
-    local holders = either(table.unpack(ids))
-    holders[#ids + 1] = "{ " .. table.concat(ids, ", ") .. " }"
-    forms[i] = code("%s(%s, { program = %s })", stop, #ids == nodes and some or holders, name_from { name })
-  end
-  return forms
-end
-
-local function on_kinds(kinds, functions)
-  local forms, who = {}, code("{ kind = %s%s }", name_from(kinds), either("", ', count = "all"'))
-  for i, name in ipairs(present(functions)) do forms[i] = code("%s(%s)", name, who) end
-  return forms
-end
+local function crash(d) return either(d:may_use "kill" and process.kill, d:may_use "power" and disk.power_loss) end
 
 --| @term cluster-faults [commands/hunting]
 --| The names that `--set faults` accepts for a target without services.
@@ -89,156 +83,179 @@ end
 --| - `byte_cost`, `sync_cost`, `read_cost`: a hunt uses `costs = "measured"`, which sets them all.
 --| - `late_after`, `traceparent`: they are meant for measuring and tracing.
 --| - `extra_reads`: it is on by default, and turning it off would only hide violations.
-local function rows(d, cluster, parts)
-  local kill, cut, power, stop = d:may_use "kill", d:may_use "cut", d:may_use "power", way_to_stop(d)
-  local crash = power and power_loss or kill and "process.kill"
-  local repaired = d.stated.repaired_files and code("file = %s", name_from { d.stated.repaired_files })
-  return {
-    { name = "kill", weight = 4, needs = "tolerates_crash restarts", crashes = true, lasting = d.forgets, forms = {
-      code("process.kill(%s)", some),
-      code("process.restart(%s, { down = %s })", some, either(0.01, 0.1)) } },
-    { name = "stop", needs = "tolerates_crash restarts", crashes = true, lasting = d.forgets, forms = {
-      code("process.terminate(%s, { grace = %s })", some, either(0.01, 10)),
-      code("process.start_failure(%s, { times = %s })", some, either(1, 2)) } },
-    { name = "power", weight = 2, needs = "tolerates_crash restarts syncs fuse", crashes = true, lasting = d.forgets,
-      forms = { code("%s(%s, { keep = %s, tear = %s })", power_loss, some, either(0, 0.3, 0.9), either(0, 0.3)) } },
-    -- A power loss during a sync.
-    { name = "torn", weight_if = { third_party = 4 }, needs = "known_bugs durable", uses = "power stall", focus = true,
-      forms = { code('staggered({ %s, %s }, %s("there", { by = %s }), %s("there", { keep = 0, tear = 1 }))',
-        T(0.1), T(0.5), stall, T(1), power_loss) } },
-    { name = "destroy", needs = "durable expendable replaceable", alone = true, lasting = true, forms = {
-      tagged("destroy", code("process.destroy(%s)", doomed)) } },
-    { name = "cut", weight = 6, needs = "links", forms = {
-      code("partition.one(%s)", one),
-      code("partition.isolate(%s%s)", one, either("", ", { clients = true }")),
-      either("partition.halves()", "partition.bridge()", "partition.ring()"),
-      'partition.majority_minority { leader = "minority" }',
-      code("partition.one_way(%s)", pair),
-      code("partition.one_way(%s)", pair) } },
-    -- A node misses what happens to the others.
-    { name = "absence", weight_if = { third_party = 6 }, needs = "links", uses = "cut kill", focus = true,
-      lasting = d.forgets, forms = {
-      code('staggered({ %s, %s }, partition.one("there"), process.restart("%s", { down = 0.01 }))', T(1), T(4),
-        either("others", "others", "peers")) } },
-    -- A node falls behind, perhaps so far that it needs a snapshot, and is disturbed while it catches up.
-    { name = "behind", weight = 4, needs = "third_party links", uses = "cut", focus = true, alone = true, forms = {
-      code([[function(cluster)
-        cluster:during(partition.one("there"), uniform(%s, %s))
-        sleep(uniform(0, %s))
-        cluster:during(%s, uniform(%s, %s))
-      end]], T(2), T(6), T(0.2, 1.5), either(code("partition.one(%s)", leader), 'partition.one_way("there", "others")',
-        kill and 'process.kill("there")', kill and code("process.kill(%s)", leader)), T(0.1), T(2)) } },
-    -- TCP hides duplicates. But a node sends its messages again if their answers are lost with the connection.
-    { name = "resend", weight = 4, needs = "third_party links", uses = "cut delay", focus = true, forms = {
-      code('staggered({ %s, %s }, partition.one_way(%s), %s)', T(0.2), T(1),
-        either('"there", "others"', '"others", "there"'), reset_there),
-      code('staggered({ %s, %s }, network.delay { nodes = "there", by = { %s, %s } }, %s)', T(0.2), T(1), T(0.1),
-        T(0.6), reset_there) } },
-    -- A node starts from what it has written after its previous start. If all restart, none can repair the others.
-    { name = "reboot", weight = 5, needs = "third_party links", uses = "kill", crashes = true, forms = {
-      code("process.restart(%s, { down = %s })", either(1, 2, 3), either(0.01, 0.01, T(1))),
-      'process.restart("all", { down = 0.01 })' } },
-    { name = "loss", weight = 3, needs = "links", mild = true, forms = {
-      code("network.loss { p = %s%s }", either(0.1, 0.3, 0.5), links) } },
-    { name = "disorder", weight = 2, needs = "links disorder", mild = true, forms = {
-      code("network.duplicate { p = %s%s }", either(0.2, 0.5), links),
-      code("network.reorder { p = %s, jitter = %s%s }", either(0.1, 0.3), T(0.1, 0.3, 1), links) } },
-    { name = "wire", needs = "links", mild = true, forms = {
-      code("network.corrupt { p = %s%s }", either(0.02, 0.2), links),
-      code('network.corrupt { p = 0.2, checksums = "broken"%s }', links),
-      code("network.reset { nodes = %s%s }", some, d.bundled and "" or ", clients = true"),
-      code("network.rate { bytes_per_s = %s%s }", either(20000, 100000), links) } },
-    { name = "message", weight = 4, needs = "messages links", mild = true, waits = true, forms = {
-      on_messages("loss", code("p = %s", either(0.5, 1, 1))),
-      on_messages("late", code("p = %s, by = { %s, %s }", either(0.5, 1), T(1), T(3, 10))),
-      on_messages("late", code("p = 1, nth = %s, by = { %s, %s }", either(1, 2, 3), T(1), T(10))),
-      on_messages("duplicate", "p = 1") } },
-    { name = "late", weight = 4, needs = "known_bugs links", mild = true, forms = {
-      code("network.late { p = %s, by = { %s, %s }%s }", either(0.1, 0.2, 0.5), T(1), T(3, 10), links) } },
-    { name = "delay", weight = 3, needs = "known_bugs links", mild = true, forms = {
-      code("network.delay { to = %s, by = { %s, %s }, jitter = 0 }", leader, T(0.4), T(0.95)),
-      code("network.delay { by = %s, jitter = 0%s }", T(0.2, 1, 5), links) } },
-    -- The followers of a third-party leader may send nothing but answers, so those must lag before it falls silent.
-    { name = "lag", weight = 2, weight_if = { third_party = 8 }, needs = "known_bugs links", mild = true, forms = {
-      code("%snetwork.lag { to = %s, by = %s, step = %s }, %s)",
-        d.bundled and "all_of(" or code("staggered(%s, ", T(0.3)), leader, T(1.4, 3.5), T(0.7), either(
-        code('partition.one_way(%s, "followers")', leader),
-        code("network.delay { from = %s, by = %s }", leader, T(9)))) } },
-    -- A node keeps some peers, and hears the others late. Two followers may never talk, so the leader is one of those.
-    { name = "distant", weight = 2, needs = "known_bugs links", focus = true, forms = {
-      not d.bundled and code([[function(cluster)
-        local leader = cluster:leader()
-        local far = leader ~= cluster.there and leader or "peers"
-        return all_of(network.lag { from = far, to = "there", by = %s, step = %s }, partition.one_way("there", far))
-      end]], T(1.4, 3.5), T(0.5)) or code('all_of(network.lag { from = "peers", to = "there", by = %s, step = %s }, '
-        .. 'partition.one_way("there", "peers"))', T(1.4, 3.5), T(0.5)) } },
-    { name = "clog", weight = 2, needs = "known_bugs links", forms = {
-      code("network.clog { nodes = %s, step = { %s, %s } }", some, T(0.1), T(2)) } },
-    { name = "pause", weight = 2, needs = "known_bugs", forms = {
-      code("process.pause(%s)", some),
-      code("process.pause(%s)", leader),
-      code("process.slow(%s)", some) } },
-    { name = "clients", weight = 3, mild = true, forms = {
-      code("network.loss { p = %s, %s }", either(0.2, 0.5, 1), clientside),
-      code("network.late { p = %s, by = { %s, %s }, %s }", either(0.2, 0.5), T(1), T(5, 25), clientside),
-      d.bundled and code("network.delay { by = %s, jitter = 0, %s }", T(1, 3), clientside)
-        or 'network.reset { clients = "only" }' } },
-    { name = "clock", mild = true, forms = {
-      code("clock.drift(%s)", some),
-      code("clock.%s(%s)", either("skew", "jump", "strobe"), some) } },
-    { name = "preempt", weight = 6, weight_if = { bundled_process = 1 }, needs = "preempt", mild = true, forms = {
-      tagged("preempt", d.bundled_process
-        and code("process.preempt(%s, { up_to = %s, calls_only = true })", some, either(0.003, 0.02))
-        or code("process.preempt(%s, { up_to = %s%s })", either('"all"', '"all"', leader), either(0.001, 0.003, 0.02),
-          either("", "", "", ", calls_only = true"))) } },
-    { name = "stall", weight_if = { third_party = 5 }, needs = "known_bugs durable syncs", mild = true, forms = {
-      code("%s(%s, { by = %s })", stall, one, T(0.2, 1, 8, 8)),
-      code("%s(%s, { by = %s })", stall, leader, T(8)) } },
-    -- A node may stop at an error of its disk. One that then forgets its state would be a crash too many.
-    { name = "disk", weight = 2, needs = "known_bugs durable restarts syncs fuse", mild = true, forms = {
-      tagged("writes", code("disk.error(%s, { sync = %s, write = %s })", some, either(0.1, 0.5), either(0, 0, 0.1))),
-      tagged("writes", code("disk.full(%s, { bytes = %s })", some, either(1, d.bundled and 2000 or 300))),
-      tagged("writes", code("disk.slow(%s, { by = %s })", some, T(0.01, 0.1))) } },
-    { name = "unreadable", needs = "known_bugs durable fuse", uses = "kill", focus = true, forms = {
-      code('all_of(disk.read_error("there", { read = %s }), process.restart("there", { down = 0.01 }))',
-        either(0.3, 0.7)) } },
-    { name = "transfer", weight = 2, weight_if = { leased = 5 }, needs = "links transfer", alone = true, forms = {
-      "function(cluster) cluster:transfer(cluster:random_node()) end" } },
-    { name = "cascade", weight_if = { leased = 3 }, needs = "links bundled", uses = "cut kill", alone = true,
-      lasting = d.forgets, forms = {
-      code([[function(cluster)
-        cluster:start(partition.one_way("leader", "follower"))
-        sleep(uniform(%s, %s))
-        cluster:isolate("leader")
-        cluster:during(%s("follower"), 0.01)
-        sleep(%s)
-        cluster:heal()
-      end]], T(0.5), T(1.5),
-        either("process.kill", power and tagged("undeclared_disk", crash) or crash), T(1, 3)) } },
-    { name = "moment", weight = 6, needs = "moments links", waits = true, lasting = d.forgets, forms = present {
-      kill and 'process.restart("there", { down = 0.01 })',
-      d:may_use "pause" and 'process.pause("there")',
-      power and code('%s("there", { keep = 0 })', power_loss) or kill and 'process.kill("there")',
-      cut and 'partition.one("there")',
-      d:may_use "clog" and 'network.clog { nodes = "there" }',
-      d:may_use "delay"
-        and code('network.delay { %s = "there", by = { %s, %s } }', either("from", "to"), T(1), T(5)) } },
-    { name = "damage", needs = "survives_damage restarts fuse expendable", crashes = true, loses_data = true, forms = {
-      code("disk.damage(%s%s)", expendable, repaired and code(", { %s }", repaired) or "") } },
-    { name = "truncate", needs = "survives_truncation restarts fuse expendable", crashes = true, loses_data = true,
-      forms = { code("disk.truncate(%s, { bytes = { 1, %s }%s })", expendable, either(16, 512, 100000),
-        repaired and code(", %s", repaired) or "") } },
-    { name = "restore", needs = "survives_restore restarts fuse expendable", crashes = true, loses_data = true,
-      forms = { code("disk.restore(%s)", expendable) } },
-    { name = "wipe", weight = 2, needs = "survives_wipe restarts expendable", crashes = true, loses_data = true,
-      forms = { code("disk.wipe(%s)", expendable) } },
-    { name = "members", needs = "membership" }, -- operators.lua adds them on top of the other faults
-    { name = "twin", needs = "byzantine" }, -- and so does schedules.lua with these two
-    { name = "lie", needs = "lying" },
-    { name = "program", weight = 8, crashes = true, forms = on_programs(cluster.nodes, parts, stop) },
-    { name = "kind", weight = 6, needs = "kinds", crashes = true,
-      forms = on_kinds(parts.kinds, { stop, stop, crash, cut and "partition.one" }) },
-  }
+local rows = {
+  { name = "kill", weight = 4, strikes = 8, needs = "tolerates_crash restarts", crashes = true, make = function(x)
+    return pick(process.kill(x:some()), process.restart(x:some(), { down = pick(0.01, 0.1) }))
+  end },
+  { name = "stop", needs = "tolerates_crash restarts", crashes = true, make = function(x)
+    return pick(process.terminate(x:some(), { grace = pick(0.01, 10) }),
+      process.start_failure(x:some(), { times = random(2) }))
+  end },
+  { name = "power", weight = 2, strikes = 5, needs = "tolerates_crash restarts syncs fuse", crashes = true,
+    make = function(x)
+      return disk.power_loss(x:some(), { keep = pick(0, 0.3, 0.9), tear = pick(0, 0.3) })
+    end },
+  -- A power loss during a sync.
+  { name = "torn", weight_if = { third_party = 4 }, needs = "known_bugs durable", uses = "power stall", on = true,
+    make = function(x)
+      return staggered({ x:T(0.1), x:T(0.5) }, disk.stall("there", { by = x:T(1) }),
+        disk.power_loss("there", { keep = 0, tear = 1 }))
+    end },
+  { name = "destroy", needs = "durable expendable replaceable", alone = true, lasting = true,
+    make = function(x) return process.destroy(x:doomed()) end },
+  { name = "cut", weight = 6, strikes = 12, needs = "links", make = function(x)
+    return pick(partition.one(x:one()), partition.isolate(x:one(), pick(false, { clients = true }) or nil),
+      pick(partition.halves(), partition.bridge(), partition.ring()),
+      partition.majority_minority { leader = "minority" }, partition.one_way(x:pair()), partition.one_way(x:pair()))
+  end },
+  -- A node misses what happens to the others.
+  { name = "absence", weight_if = { third_party = 6 }, needs = "links", uses = "cut kill", on = true, may_crash = true,
+    make = function(x)
+      return staggered({ x:T(1), x:T(4) }, partition.one("there"), restart(pick("others", "others", "peers")))
+    end },
+  -- A node falls behind, perhaps so far that it needs a snapshot, and is disturbed while it catches up.
+  { name = "behind", weight = 4, needs = "third_party links", uses = "cut", is_episode = true, make = function(x)
+    local kill = x.d:may_use "kill" and process.kill("there")
+    local fault = either(partition.one("there"), partition.one_way("there", "others"), kill, kill)
+    return { situation = "catch_up", actor = pick("leader", "follower"), away = { x:T(2), x:T(6) }, look = false,
+      strikes = { { on = pick("actor", "partner"), fault = fault, at = { 0, x:T(0.2, 1.5) },
+        lasts = { x:T(0.1), x:T(2) } } } }
+  end },
+  -- TCP hides duplicates. But a node sends its messages again if their answers are lost with the connection.
+  { name = "resend", weight = 4, strikes = 2, needs = "third_party links", uses = "cut delay", on = true,
+    make = function(x)
+      return staggered({ x:T(0.2), x:T(1) }, pick(partition.one_way(x:pair()),
+        network.delay { nodes = "there", by = { x:T(0.1), x:T(0.6) } }), reset(x, "there"))
+    end },
+  -- A node starts from what it has written after its previous start. If all restart, none can repair the others.
+  { name = "reboot", weight = 5, needs = "third_party links", uses = "kill", crashes = true,
+    make = function(x)
+      return pick(process.restart(random(3), { down = pick(0.01, 0.01, x:T(1)) }), restart "all")
+    end },
+  { name = "loss", weight = 3, needs = "links", mild = true,
+    make = function(x) return network.loss(x:links { p = pick(0.1, 0.3, 0.5) }) end },
+  { name = "disorder", weight = 2, needs = "links disorder", mild = true, make = function(x)
+    return pick(network.duplicate(x:links { p = pick(0.2, 0.5) }),
+      network.reorder(x:links { p = pick(0.1, 0.3), jitter = x:T(0.1, 0.3, 1) }))
+  end },
+  { name = "wire", needs = "links", mild = true, make = function(x)
+    return pick(network.corrupt(x:links { p = pick(0.02, 0.2) }),
+      network.corrupt(x:links { p = 0.2, checksums = "broken" }),
+      reset(x, x:some()), network.rate(x:links { bytes_per_s = pick(20000, 100000) }))
+  end },
+  { name = "message", weight = 4, strikes = 3, needs = "messages links", mild = true, waits = true,
+    make = on_messages },
+  { name = "late", weight = 4, needs = "known_bugs links", mild = true,
+    make = function(x) return network.late(x:links { p = pick(0.1, 0.2, 0.5), by = { x:T(1), x:T(3, 10) } }) end },
+  { name = "delay", weight = 3, strikes = 3, needs = "known_bugs links", mild = true, make = function(x)
+    return pick(network.delay { to = x.leader, by = { x:T(0.4), x:T(0.95) }, jitter = 0 },
+      network.delay(x:links { by = x:T(0.2, 1, 5), jitter = 0 }))
+  end },
+  -- The followers of a third-party leader may send nothing but answers, so those must lag before it falls silent.
+  { name = "lag", weight = 2, weight_if = { third_party = 8 }, needs = "known_bugs links", mild = true,
+    make = function(x)
+      local lag = network.lag { to = x.leader, by = x:T(1.4, 3.5), step = x:T(0.7) }
+      local silence = pick(partition.one_way(x.leader, "all"), network.delay { from = x.leader, by = x:T(9) })
+      return x.d.bundled and all_of(lag, silence) or staggered(x:T(0.3), lag, silence)
+    end },
+  -- A node keeps some peers, and hears the others late. Two followers may never talk, so the leader is one of those.
+  { name = "distant", weight = 2, needs = "known_bugs links", on = "follower", make = function(x)
+    local far = not x.d.bundled and x.leader == "leader" and "leader" or "peers"
+    return all_of(network.lag { from = far, to = "there", by = x:T(1.4, 3.5), step = x:T(0.5) },
+      partition.one_way("there", far))
+  end },
+  { name = "clog", weight = 2, needs = "known_bugs links",
+    make = function(x) return network.clog { nodes = x:some(), step = { x:T(0.1), x:T(2) } } end },
+  { name = "pause", weight = 2, strikes = 4, needs = "known_bugs",
+    make = function(x) return pick(process.pause(x:some()), process.pause(x.leader), process.slow(x:some())) end },
+  { name = "clients", weight = 3, mild = true, make = function(x)
+    return pick(network.loss(x:client_links { p = pick(0.2, 0.5, 1) }),
+      network.late(x:client_links { p = pick(0.2, 0.5), by = { x:T(1), x:T(5, 25) } }),
+      x.d.bundled and network.delay(x:client_links { by = x:T(1, 3), jitter = 0 })
+      or network.reset { clients = "only" })
+  end },
+  { name = "clock", mild = true,
+    make = function(x) return clock[chance(0.5) and "drift" or pick("skew", "jump", "strobe")](x:some()) end },
+  { name = "preempt", weight = 6, strikes = 2, weight_if = { bundled_process = 1 }, needs = "preempt", mild = true,
+    make = function(x)
+      if x.d.bundled then return process.preempt(x:some(), { up_to = pick(0.003, 0.02), calls_only = true }) end
+      return process.preempt(pick("all", "all", x.leader),
+        { up_to = pick(0.001, 0.003, 0.02), calls_only = chance(0.25) or nil })
+    end },
+  { name = "stall", strikes = 2, weight_if = { third_party = 5 }, needs = "known_bugs durable syncs", mild = true,
+    make = function(x)
+      return pick(disk.stall(x:one(), { by = x:T(0.2, 1, 8, 8) }), disk.stall(x.leader, { by = x:T(8) }))
+    end },
+  -- A node may stop at an error of its disk. One that then forgets its state would be a crash too many.
+  { name = "disk", weight = 2, strikes = 2, needs = "known_bugs durable restarts syncs fuse", mild = true,
+    make = function(x)
+      return pick(disk.error(x:some(), { sync = pick(0.1, 0.5), write = pick(0, 0, 0.1) }),
+        disk.full(x:some(), { bytes = pick(1, x.d.bundled and 2000 or 300) }),
+        disk.slow(x:some(), { by = x:T(0.01, 0.1) }))
+    end },
+  { name = "unreadable", needs = "known_bugs durable fuse", uses = "kill", on = true,
+    make = function() return all_of(disk.read_error("there", { read = pick(0.3, 0.7) }), restart "there") end },
+  { name = "transfer", weight = 2, weight_if = { leased = 5 }, needs = "links transfer", is_episode = true,
+    make = function() return { situation = "transfer", look = false } end },
+  -- A follower misses the leader's last messages. Then the leader is lost, and a follower restarts.
+  { name = "cascade", weight_if = { leased = 3 }, needs = "links bundled", uses = "cut kill", may_crash = true,
+    is_episode = true, make = function(x)
+      local wait, rest = x:T(uniform(0.5, 1.5)), x:T(1, 3)
+      return { actor = "leader", strikes = {
+        { fault = partition.one_way("there", "peers"), lasts = wait + rest },
+        { fault = partition.isolate("there"), at = wait, lasts = rest },
+        { on = pick("partner", "bystander"), fault = crash(x.d)("there"), at = wait, lasts = 0.01 } } }
+    end },
+  { name = "moment", weight = 6, needs = "moments links", waits = true, may_crash = true, make = function(x)
+    local d, kill = x.d, x.d:may_use "kill"
+    local faults = core.without({ kill and restart "there", d:may_use "pause" and process.pause("there"),
+      d:may_use "power" and disk.power_loss("there", { keep = 0 }) or kill and process.kill("there"),
+      d:may_use "cut" and partition.one("there"), d:may_use "clog" and network.clog { nodes = "there" },
+      d:may_use "delay" and network.delay { [pick("from", "to")] = "there", by = { x:T(1), x:T(5) } } }, false)
+    return faults[1] and choose(faults)
+  end },
+  { name = "damage", needs = "survives_damage restarts fuse expendable", crashes = true, loses_data = true,
+    make = function(x)
+      local file = x.d.stated.repaired_files
+      return disk.damage(x:expendable(), file and { file = file })
+    end },
+  { name = "truncate", needs = "survives_truncation restarts fuse expendable", crashes = true, loses_data = true,
+    make = function(x)
+      return disk.truncate(x:expendable(), { bytes = { 1, pick(16, 512, 100000) }, file = x.d.stated.repaired_files })
+    end },
+  { name = "restore", needs = "survives_restore restarts fuse expendable", crashes = true, loses_data = true,
+    make = function(x) return disk.restore(x:expendable()) end },
+  { name = "wipe", weight = 2, needs = "survives_wipe restarts expendable", crashes = true, loses_data = true,
+    make = function(x) return disk.wipe(x:expendable()) end },
+  { name = "members", needs = "membership" }, -- these three come on top of the other faults
+  { name = "twin", needs = "byzantine" },
+  { name = "lie", needs = "lying" },
+  { name = "program", weight = 8, strikes = 6, needs = "programs", crashes = true, make = function(x)
+    local name = choose(x.parts.programs)
+    local holders = x.parts.holders[name]
+    return way_to_stop(x.d)(#holders == x.nodes and x:some() or pick(holders, table.unpack(holders)),
+      { program = name })
+  end },
+  { name = "kind", weight = 6, strikes = 4, needs = "kinds", crashes = true, make = function(x)
+    local stop = way_to_stop(x.d)
+    local fault = either(stop, stop, x.d:may_use "power" and disk.power_loss, x.d:may_use "cut" and partition.one)
+    return fault { kind = choose(x.parts.kinds), count = chance(0.5) and "all" or nil }
+  end },
+}
+
+local named = {}
+for _, row in ipairs(rows) do named[row.name] = row end
+
+-- Returns those of the offered rows that go together in one run. If it `needs_all` its nodes, none is lost.
+local function pool(d, offered, needs_all, has_changes)
+  local function is_lasting(row) return row.lasting or d.forgets and (row.crashes or row.may_crash) end
+  -- A node needs the others to get its data back. So such a run destroys no node, and changes no members.
+  local loses_data = not (needs_all or has_changes) and Draw.odds("loses data", 0.5)
+    and #Draw.where(offered, function(row) return row.loses_data end) > 0
+  return Draw.where(offered, function(row)
+    if not row.make or needs_all and (is_lasting(row) or row.loses_data) then return false end
+    return not d.any_fault or (loses_data and row ~= named.destroy or not (loses_data or row.loses_data))
+  end)
 end
 
-return { rows = rows }
+return { rows = rows, named = named, pool = pool, crash = crash }

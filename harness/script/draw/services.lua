@@ -1,4 +1,4 @@
--- Draws the faults of an application with services. Its bugs mostly lie in how its own services cope with their
+-- Generates the faults of an application with services. Its bugs mostly lie in how its own services cope with their
 -- dependencies, so a nemesis takes a node of one service ("there") and, for a link, a service that it calls ("peers").
 -- Only the run knows those links, so nemesis/aim.lua chooses them while the run goes on. The switch and the simulated
 -- kernel note which node has sent a SYN or a datagram to which. If a node has called nobody, the nemesis takes the
@@ -9,18 +9,20 @@
 --   outlasts    it keeps a node from renewing a lease, but the node remembers that it had one
 --   extra_time  the most seconds that it takes to begin and to end
 --   is_brief    it does its harm only if a retry can soon succeed
+--
+-- `make` gets `some` nodes of the service, an `expendable` one, its `containers`, `everyone` that faults may hit, and
+-- the `longest` duration of the fault. A delay of math.huge would drop packets, and their sender may never repeat them.
 local core = ...
-local text = core.import("harness/script/draw/code.lua")
 local Draw = core.import("harness/script/draw/draw.lua")
-local code, either, pick, where = text.code, text.either, text.pick, Draw.where
-local some, expendable, container = text.word "some", text.word "expendable", text.word "container"
--- The longest duration of the fault. A delay of math.huge would drop packets, and their sender may never repeat them.
-local longest = text.word "longest"
+local data = core.import("harness/script/draw/data.lua")
+local decide, pick, where, merge, calls = Draw.decide, Draw.pick, Draw.where, data.merge, data.calls()
+local process, partition, network = data.calls "process", data.calls "partition", data.calls "network"
+local disk, clock, dns, staggered = data.calls "disk", data.calls "clock", data.calls "dns", calls.staggered
 
-local outward, inward = 'from = "there", to = "peers"', 'from = "peers", to = "there"'
-local both_ways = 'between = { "there", "peers" }'
-local late = either("true", "true", "false")
-local lost_replies = "network.lose_replies { " .. inward .. " }"
+local function outward(options) return merge(options, { from = "there", to = "peers" }) end
+local function inward(options) return merge(options, { from = "peers", to = "there" }) end
+local function both_ways(options) return merge(options, { between = { "there", "peers" } }) end
+local function is_late() return chance(2 / 3) end
 
 --| @term service-faults [commands/hunting]
 --| The faults that `anything {}` [generates for services](hunts.md#faults-of-services), and which services get them.
@@ -88,74 +90,79 @@ local lost_replies = "network.lose_replies { " .. inward .. " }"
 --| while the suite runs, at another point in each seed, because it mostly hits only the test that first meets it. A
 --| suite with many tests therefore needs many seeds. To reach a test sooner, select it in the suite's command.
 local rows = {
-  { name = "kill", weight = 6, of_service = "restarts", forms = {
-    code("process.kill(%s)", some),
-    code("process.restart(%s, { down = %s })", some, either(0.01, 0.5)) } },
-  { name = "stop", weight = 2, of_service = "restarts", forms = { code("process.terminate(%s)", some) } },
-  { name = "delete", weight = 6, of_service = "replaced restarts", forms = {
-    code("process.%s(%s, { delete = true })", either("kill", "terminate"), some) } },
-  { name = "container", weight = 6, uses = "kill", of_service = "sidecars restarts", forms = {
-    code("process.%s(%s, { program = %s })", either("kill", "kill", "terminate", "pause"), some, container) } },
-  { name = "power", weight = 2, needs = "fuse", of_service = "restarts syncs", forms = {
-    code("disk.power_loss(%s, { keep = %s, tear = 0 })", some, either(0, 0.3)) } },
-  { name = "pause", weight = 3, of_service = "known_bugs", outlasts = true, forms = { 'process.pause("there")' } },
+  { name = "kill", weight = 6, of_service = "restarts", crashes = true,
+    make = function(x) return pick(process.kill(x.some), process.restart(x.some, { down = pick(0.01, 0.5) })) end },
+  { name = "stop", weight = 2, of_service = "restarts", make = function(x) return process.terminate(x.some) end },
+  { name = "delete", weight = 6, of_service = "replaced restarts",
+    make = function(x) return pick(process.kill, process.terminate)(x.some, { delete = true }) end },
+  { name = "container", weight = 6, uses = "kill", of_service = "sidecars restarts", make = function(x)
+    return process[pick("kill", "kill", "terminate", "pause")](x.some, { program = choose(x.containers) })
+  end },
+  { name = "power", weight = 2, needs = "fuse", of_service = "restarts syncs", crashes = true,
+    make = function(x) return disk.power_loss(x.some, { keep = pick(0, 0.3), tear = 0 }) end },
+  { name = "pause", weight = 3, of_service = "known_bugs", outlasts = true,
+    make = function() return process.pause("there") end },
   -- A request takes effect, but its answer is lost with the connection. This comes first of the faults of links.
-  { name = "resend", weight = 4, uses = "cut", of_service = "linked", is_brief = true, forms = {
-    code("staggered({ 0.2, 1 }, %s,\n        network.reset { %s })", lost_replies, both_ways) } },
+  { name = "resend", weight = 4, uses = "cut", of_service = "linked", is_brief = true,
+    make = function() return staggered({ 0.2, 1 }, network.lose_replies(inward {}), network.reset(both_ways {})) end },
   -- A dependency answers with an error, mostly after it has done the work.
-  { name = "http", weight = 3, needs = "stream_faults", of_service = "linked", is_brief = true, forms = {
-    code("network.http_error { %s, p = 0.5, after = true }", outward),
-    code("network.http_error { %s, status = %s, p = 0.5, after = %s }", outward, either(502, 503), late),
-    either(code("network.http_abort { %s, p = 0.5, after = %s }", outward, late),
-      code("network.http_delay { %s, by = { 1, 6 }, p = 0.5, after = %s }", outward, late)) } },
-  { name = "cut", weight = 4, of_service = "linked", outlasts = true, forms = {
-    'partition.link("there", "peers")',
-    code('partition.link(%s, "peers")', some),
-    either('partition.one_way("there", "peers")', 'partition.one_way("peers", "there")'),
-    code('partition.link("there", %s)', text.word "everyone") } },
-  { name = "delay", weight = 3, of_service = "linked known_bugs", outlasts = true, forms = {
-    code("network.delay { %s, by = %s, jitter = 0 }", either(outward, outward, inward), longest),
-    code("network.delay { %s, by = { 0.1, %s }, jitter = 0 }", either(outward, inward), longest) } },
+  { name = "http", weight = 3, needs = "stream_faults", of_service = "linked", is_brief = true, make = function()
+    return pick(network.http_error(outward { p = 0.5, after = true }),
+      network.http_error(outward { status = pick(502, 503), p = 0.5, after = is_late() }),
+      pick(network.http_abort(outward { p = 0.5, after = is_late() }),
+        network.http_delay(outward { by = { 1, 6 }, p = 0.5, after = is_late() })))
+  end },
+  { name = "cut", weight = 4, of_service = "linked", outlasts = true, make = function(x)
+    return pick(partition.link("there", "peers"), partition.link(x.some, "peers"), partition.link("there", x.everyone),
+      pick(partition.one_way("there", "peers"), partition.one_way("peers", "there")))
+  end },
+  { name = "delay", weight = 3, of_service = "linked known_bugs", outlasts = true, make = function(x)
+    return network.delay(pick(outward, outward, inward) { by = pick(x.longest, { 0.1, x.longest }), jitter = 0 })
+  end },
   -- A request is held up, and arrives after the others have given its sender up. A pause alone would have to hit the
   -- instant between the node's decision and its request.
   { name = "stale", weight_if = { standby = 5 }, uses = "delay pause", of_service = "linked known_bugs",
-    outlasts = true, extra_time = 3, forms = {
-    code('staggered({ 0.5, 1.5 }, network.delay { %s, by = %s, jitter = 0 },\n        process.pause("there"))',
-      outward, longest) } },
+    outlasts = true, extra_time = 3, make = function(x)
+      return staggered({ 0.5, 1.5 }, network.delay(outward { by = x.longest, jitter = 0 }), process.pause("there"))
+    end },
   -- A request takes effect, but its sender crashes before it can take the next step.
-  { name = "midway", weight = 3, uses = "cut kill", of_service = "linked restarts", forms = {
-    code('staggered({ 0.2, 1 }, %s, process.kill("there"))', lost_replies) } },
+  { name = "midway", weight = 3, uses = "cut kill", of_service = "linked restarts",
+    make = function() return staggered({ 0.2, 1 }, network.lose_replies(inward {}), process.kill("there")) end },
   -- A liveness probe takes a slow network for a dead server, and the restart does the harm.
-  { name = "probes", weight = 4, of_service = "probed restarts", outlasts = true, forms = {
-    'network.delay { from = "there", clients = true, probes = true, by = { 1, 6 }, jitter = 0 }',
-    'network.loss { from = "there", clients = true, probes = true, p = 1 }' } },
-  { name = "loss", weight = 2, of_service = "linked", forms = {
-    code("network.loss { %s, p = %s }", both_ways, either(0.1, 0.3, 0.5)) } },
-  { name = "wire", weight = 2, of_service = "linked", forms = {
-    code("network.reset { %s }", both_ways),
-    code("network.rate { %s, bytes_per_s = %s }", both_ways, either(2000, 20000)) } },
-  { name = "connections", needs = "stream_faults", uses = "cut", of_service = "linked", forms = {
-    code("network.unreachable { %s }", both_ways),
-    code("network.close_after { %s, bytes = { 1, %s } }", either(outward, inward), either(200, 5000)) } },
+  { name = "probes", weight = 4, of_service = "probed restarts", outlasts = true, make = function()
+    local links = { from = "there", clients = true, probes = true }
+    return pick(network.delay(merge({ by = { 1, 6 }, jitter = 0 }, links)), network.loss(merge({ p = 1 }, links)))
+  end },
+  { name = "loss", weight = 2, of_service = "linked",
+    make = function() return network.loss(both_ways { p = pick(0.1, 0.3, 0.5) }) end },
+  { name = "wire", weight = 2, of_service = "linked", make = function()
+    return pick(network.reset(both_ways {}), network.rate(both_ways { bytes_per_s = pick(2000, 20000) }))
+  end },
+  { name = "connections", needs = "stream_faults", uses = "cut", of_service = "linked", make = function()
+    return pick(network.unreachable(both_ways {}),
+      network.close_after(pick(outward, inward) { bytes = { 1, pick(200, 5000) } }))
+  end },
   -- Moving a service that nobody calls would only refresh the addresses that it keeps, and so hide that bug.
   { name = "move", weight = 6, needs = "new_address", uses = "kill", of_service = "restarts new_address called",
-    forms = {
-    code("process.move(%s, { drop_names = true })", some),
-    code("process.move(%s, { names_after = { 0, 3 } })", some) } },
-  { name = "dns", weight = 2, needs = "dns_faults", of_service = "linked dns_faults", forms = {
-    code('dns.fail { nodes = "there", error = "%s" }', either("servfail", "nxdomain")),
-    code('dns.%s { nodes = "there" }', either("hang", "wrong")) } },
-  { name = "clients", weight = 2, of_service = "serves", forms = {
-    code('network.loss { clients = "only", %s = %s, p = %s }', either("from", "to"), some, either(0.3, 1)),
-    code('network.reset { clients = "only", nodes = %s }', some) } },
-  { name = "clock", weight = 2, forms = { code('clock.%s("there")', either("drift", "skew", "jump")) } },
-  { name = "preempt", needs = "preempt", of_service = "own", forms = {
-    code("process.preempt(%s, { up_to = %s })", some, either(0.003, 0.02)) } },
-  { name = "stall", needs = "fuse", of_service = "syncs known_bugs", forms = {
-    code("disk.stall(%s, { by = %s })", some, either(0.2, 1, "math.huge")) } },
+    make = function(x) return process.move(x.some, pick({ drop_names = true }, { names_after = { 0, 3 } })) end },
+  { name = "dns", weight = 2, needs = "dns_faults", of_service = "linked dns_faults", make = function()
+    return pick(dns.fail { nodes = "there", error = pick("servfail", "nxdomain") },
+      pick(dns.hang, dns.wrong) { nodes = "there" })
+  end },
+  { name = "clients", weight = 2, of_service = "serves", make = function(x)
+    return pick(network.loss { clients = "only", [pick("from", "to")] = x.some, p = pick(0.3, 1) },
+      network.reset { clients = "only", nodes = x.some })
+  end },
+  { name = "clock", weight = 2, make = function() return clock[pick("drift", "skew", "jump")]("there") end },
+  { name = "preempt", needs = "preempt", of_service = "own",
+    make = function(x) return process.preempt(x.some, { up_to = pick(0.003, 0.02) }) end },
+  { name = "stall", needs = "fuse", of_service = "syncs known_bugs",
+    make = function(x) return disk.stall(x.some, { by = pick(0.2, 1, math.huge) }) end },
   -- These always hit the same node of a service, so that a majority keeps its data.
-  { name = "destroy", of_service = "replicated fails_over", forms = { code("process.destroy(%s)", expendable) } },
-  { name = "wipe", of_service = "replicated restarts survives_wipe", forms = { code("disk.wipe(%s)", expendable) } },
+  { name = "destroy", of_service = "replicated fails_over",
+    make = function(x) return process.destroy(x.expendable) end },
+  { name = "wipe", of_service = "replicated restarts survives_wipe",
+    make = function(x) return disk.wipe(x.expendable) end },
 }
 
 -- The seconds of a lease or a timeout. harrow does not know them, so the seeds take these in turn. A seed with 0
@@ -176,6 +183,8 @@ local CALM = 2 -- seconds before the first fault
 local USUAL_TIME, SHORT_LEASE = 20, 10 -- seconds
 local OWN_WEIGHT = 4 -- other services have 1
 local LINK_TURNS = 210 -- seeds; then the numbers of the links begin anew
+local SEEDS_FOR_LINKS = 20 -- the first seeds take the links in turn; some later ones have episodes instead
+local EPISODES = 6
 -- With a sparse workload, a suite runs when a fault begins. It may take seconds of CPU time, so there are few faults.
 -- A run without a lease then has two rounds of a fault of links, and after them mostly one fault of a node.
 local SUITE_TIME, SUITE_CALM, SUITE_ROUNDS = 12, 0.2, 2
@@ -217,10 +226,9 @@ end
 local function list_of(services)
   local names = {}
   for _, service in ipairs(services) do
-    local name = text.quoted(service.name)
-    if not core.contains(names, name) then names[#names + 1] = name end
+    if not core.contains(names, service.name) then names[#names + 1] = service.name end
   end
-  return "{ " .. table.concat(names, ", ") .. " }"
+  return names
 end
 
 -- Returns the services that faults may hit, as rows.
@@ -231,9 +239,9 @@ local function exposed_services(d)
   for i, service in ipairs(exposed) do
     -- With a standby, each of the user's services is attacked four times as often as a shipped one, or eight times as
     -- often if it has dependencies. It is then more likely the user's own code, and not a stock database in an image.
-    found[i] = text.extend(service, { traits = traits_of(d, service, exposed),
+    found[i] = Draw.extend(service, { traits = traits_of(d, service, exposed),
       weight_if = { standby = service.shipped and 1 or OWN_WEIGHT * (#service.after > 0 and 2 or 1) },
-      selector = (is_keyword(service.name) and "{ service = %q }" or "%q"):format(service.name) })
+      selector = is_keyword(service.name) and { service = service.name } or service.name })
   end
   return found
 end
@@ -241,45 +249,48 @@ end
 -- Returns the offered rows, each with the `services` that it fits.
 local function offer_faults(d, exposed)
   local services, fitted = d:offered(exposed, "services"), {}
-  local conditions = { fuse = param("power", true), restarts = true } -- each service says for itself if it restarts
+  d:assume { fuse = param("power", true), restarts = true } -- each service says for itself if it restarts
   for i, row in ipairs(rows) do
     local fitting = services
     for _, trait in ipairs(core.words(row.of_service or "")) do
       fitting = where(fitting, function(service) return service.traits[trait] end)
     end
-    fitted[i] = text.extend(row, { services = fitting, forms = #fitting > 0 and row.forms or {} })
+    fitted[i] = Draw.extend(row, { services = fitting, is_unfit = #fitting == 0 })
     if (row.name == "move" or row.name == "dns") and not supports "dns_faults" and given "faults" == row.name then
       error("--set faults=" .. row.name .. " needs one machine, and `uses_names = true` in the target file", 0)
     end
   end
-  return d:with(conditions):offered(fitted, "faults", true)
+  return d:offered(fitted, "faults", true)
 end
 
 -- Returns the selection of "there". If the service names no leader, any node may have a special role, so each round
 -- takes another one.
 local function aim_at(service)
   if #service.nodes == 1 then return service.selector end
-  if service.has_leader and chance(0.6) then return ('{ service = %q, who = "leader" }'):format(service.name) end
-  return ('{ service = %q, who = "next" }'):format(service.name)
+  return { service = service.name, who = service.has_leader and chance(0.6) and "leader" or "next" }
 end
+
+local function make_fault(d, row, service, everyone, longest)
+  return d:make("form", row, { everyone = everyone, longest = longest, containers = service and service.containers,
+    some = service and #service.nodes > 1 and Draw.one_of("some", "there", "there", service.selector) or "there",
+    expendable = service and core.names { service.nodes[#service.nodes] } })
+end
+
+local function link_turn() return (core.seed() - 1) % LINK_TURNS end
 
 -- Returns an empty list of nemeses, and a function that adds one. Its `rest` and `duration` are ranges of seconds.
 -- Without a service, the rounds take all links of the row's services. Without `after`, they begin after `calm`.
 local function new_nemeses(d, everyone, calm)
-  local out, next_link = text.writer(), 1 + SUITE_ROUNDS * (Draw.turn(LINK_TURNS) - 1)
+  local out = {}
   return out, function(row, service, rest, duration, rounds, after)
-    local aim = "on = " .. (service and aim_at(d:use(service)) or list_of(row.services))
+    local fields = { on = service and aim_at(d:use(service)) or list_of(row.services), after = after or calm,
+      link = is_of_links(row) and 1 + SUITE_ROUNDS * (link_turn() + #out) or nil, times = rounds or nil,
+      min = data.rounded(rest[1]), max = data.rounded(rest[2]), duration = duration,
+      fault = make_fault(d, row, service, everyone, duration[2]) }
     if service and service.may_complete then -- if that was a job, clients must be using another service
-      aim = aim .. ", otherwise = " .. (row.of_service == "serves" and everyone or list_of(row.services))
+      fields.otherwise = row.of_service == "serves" and everyone or list_of(row.services)
     end
-    if is_of_links(row) then aim, next_link = aim .. ", link = " .. next_link, next_link + SUITE_ROUNDS end
-
-    local schedule = ("min = %g, max = %g, duration = { %g, %g }"):format(rest[1], rest[2], duration[1], duration[2])
-    out:add_every(d:form_of(row), after or calm, rounds and schedule .. ", times = " .. rounds or schedule, aim, {
-      some = service and #service.nodes > 1 and either('"there"', '"there"', service.selector) or '"there"',
-      expendable = service and text.quoted(core.names { service.nodes[#service.nodes] }),
-      container = service and row.name == "container" and text.quoted(choose(service.containers)),
-      longest = duration[2], everyone = everyone })
+    out[#out + 1] = calls.every(fields)
   end
 end
 
@@ -311,18 +322,18 @@ local function link_fault_in_turn(d, of_links)
   local links = 1
   for _, service in ipairs(d.stated.services) do links = links + (service.suite and 0 or #service.after) end
   local seeds_per_fault = math.max(1, links // SUITE_ROUNDS)
-  return of_links[(Draw.turn(LINK_TURNS) - 1) // seeds_per_fault % #of_links + 1]
+  return of_links[link_turn() // seeds_per_fault % #of_links + 1]
 end
 
 -- The first nemesis takes all links in turn, so that the first seeds reach each of them. The second hits a node, so
 -- that an application without links gets faults, too.
 local function add_short_faults(d, faults, time, is_sparse, add)
   local of_links, of_nodes, later = where(faults, is_of_links), where(faults, is_of_nodes), nil
-  for i = 1, is_sparse and 2 or pick(2, 3, 4) do
+  local function add_one(i)
     local takes_all_links = i == 1 and #of_links > 0
     local row = takes_all_links and link_fault_in_turn(d, of_links)
-      or choose(i == 2 and of_nodes[1] and of_nodes or faults)
-    local service = not takes_all_links and choose(row.services) or nil
+      or d:choose("fault", i == 2 and of_nodes[1] and of_nodes or faults)
+    local service = not takes_all_links and d:choose("service", row.services) or nil
     if not is_sparse and takes_all_links and row.is_brief then
       -- A retry needs a system that works. So these rounds follow each other quickly, and other faults begin later.
       add(row, service, { 0.2, 1 }, { 0.2, 1 })
@@ -336,22 +347,40 @@ local function add_short_faults(d, faults, time, is_sparse, add)
       add(row, service, rest, pick({ 0.2, 1 }, { 1, 2 }), 1)
     end
   end
+  for i = 1, is_sparse and 2 or Draw.one_of("nemeses", 2, 3, 4) do decide("nemesis " .. i, add_one, i) end
 end
 
 -- Adds a fault that lasts longer than a lease, mostly for a service in which another node can take over. That needs
 -- the node and its dependencies to work, so further faults could prevent it. The run gets at most one other nemesis.
-local function add_long_fault(exposed, faults, row, lease, is_sparse, add)
+local function add_long_fault(d, exposed, faults, row, lease, is_sparse, add)
   local with_standby = where(row.services, has_standby)
-  local service = choose(#with_standby > 0 and chance(0.6) and with_standby or row.services)
+  local service = d:choose("service", #with_standby > 0 and chance(0.6) and with_standby or row.services)
   add(row, service, { REST / 2, REST }, { lease + TAKEOVER, lease + TAKEOVER + 1 }, is_sparse and SUITE_ROUNDS)
 
   -- If all services but one turn out to be jobs, there is no link, and only a fault of a node can have an effect.
   local may_lack_links = #where(exposed, function(other) return not other.may_complete end) < 2
   local fallbacks = may_lack_links and is_of_links(row) and where(faults, is_of_nodes) or {}
-  if fallbacks[1] or not is_sparse and chance(2 / 3) then
-    local other = choose(fallbacks[1] and fallbacks or faults)
-    add(other, choose(other.services), { 3, 10 }, pick({ 0.2, 1 }, { 1, 4 }), is_sparse and 1)
-  end
+  if not (fallbacks[1] or not is_sparse and Draw.odds("has another", 2 / 3)) then return end
+  decide("other", function()
+    local other = d:choose("fault", fallbacks[1] and fallbacks or faults)
+    add(other, d:choose("service", other.services), { 3, 10 }, pick({ 0.2, 1 }, { 1, 4 }), is_sparse and 1)
+  end)
+end
+
+-- A strike comes when a node has just sent a request or an answer, or has stored what it was asked to.
+local function draw_request(d, faults, everyone, weight_of)
+  local row = d:choose("fault", faults, weight_of)
+  local service = d:use(d:choose("service", row.services))
+  local step = row.crashes and service.supports.syncs and chance(0.4) and "after sync " or "after send "
+  local strike = { when = d:holds "io_steps fuse" and step .. pick(1, 1, 2, 3, 5, 8) or nil, lasts = pick(0.2, 1, 3) }
+  strike.fault = make_fault(d, row, service, everyone, strike.lasts)
+  return { situation = "request", service = service.selector, strikes = { strike } }
+end
+
+local function draw_episodes(d, faults, everyone, calm)
+  local options, weight_of = { after = calm, rest = { 0.2, 1 }, patience = 3, repeats = true }, d:swarm("fault", faults)
+  for i = 1, EPISODES do options[i] = decide("episode " .. i, draw_request, d, faults, everyone, weight_of) end
+  return { calls.episodes(options) }
 end
 
 -- Services recover one after another, so the promise of one is no limit for all.
@@ -364,15 +393,20 @@ end
 -- Returns the nemeses, the length of the run, and the time to settle. `fixed_time` is the scenario's own, if any.
 local function choose_faults(d, fixed_time, is_sparse)
   local exposed = exposed_services(d)
-  d = d:with { standby = #where(exposed, has_standby) > 0 }
+  d:assume { standby = #where(exposed, has_standby) > 0 }
   local faults = offer_faults(d, exposed)
   local long_faults = where(faults, function(row) return row.outlasts end)
-  local lease = choose_lease(d, fixed_time, #long_faults > 0)
-  local long_fault = lease > 0 and choose(long_faults)
+  local has_episodes = param("episodes", not (is_sparse or given "outlast" or d.defaults.outlast)
+    and core.seed() > SEEDS_FOR_LINKS and Draw.odds("episodes", 0.3)) and #faults > 0
+  Draw.refuse_if(has_episodes and (given "outlast" or "0") ~= "0", "episodes=true and --set outlast exclude each other")
+  local lease = choose_lease(d, fixed_time, #long_faults > 0 and not has_episodes)
+  local long_fault = lease > 0 and d:choose("long fault", long_faults)
   local time = fixed_time or long_fault and long_run_time(long_fault, lease) or is_sparse and SUITE_TIME or USUAL_TIME
 
-  local nemeses, add = new_nemeses(d, list_of(exposed), math.min(is_sparse and SUITE_CALM or CALM, time / 4))
-  if long_fault then add_long_fault(exposed, faults, long_fault, lease, is_sparse, add) end
+  local calm = math.min(is_sparse and SUITE_CALM or CALM, time / 4)
+  if has_episodes then return draw_episodes(d, faults, list_of(exposed), calm), time, settle_time(d, time) end
+  local nemeses, add = new_nemeses(d, list_of(exposed), calm)
+  if long_fault then decide("long", add_long_fault, d, exposed, faults, long_fault, lease, is_sparse, add) end
   if not long_fault and #faults > 0 then add_short_faults(d, faults, time, is_sparse, add) end
   return nemeses, time, settle_time(d, time)
 end

@@ -1,10 +1,11 @@
--- Draws the scenario's tables `settings`, `network`, `client` and `cluster`. Each function returns source text.
+-- Generates the scenario's tables `settings`, `network`, `client` and `cluster`. scenario.lua explains `run`.
 local core = ...
-local text = core.import("harness/script/draw/code.lua")
 local Draw = core.import("harness/script/draw/draw.lua")
-local schedules = core.import("harness/script/draw/schedules.lua")
-local code, T, pick, field = text.code, text.timeouts, text.pick, Draw.field
+local data = core.import("harness/script/draw/data.lua")
+local decide, odds, one_of, setting, field = Draw.decide, Draw.odds, Draw.one_of, Draw.setting, Draw.field
 local settings = {}
+
+local function unless_zero(value) return value ~= 0 and value or nil end
 
 -- The target's own settings come first, because what it supports depends on them. Also returns those that may vary.
 function settings.of_target(d)
@@ -13,119 +14,87 @@ function settings.of_target(d)
   if d.bundled and (d.wanted_faults or d:selection "workload" or d:selection "procedure") then varied = {} end
 
   -- The defaults of a real system make snapshots and the like too rare for a short run.
-  local fraction = d.bundled and 0.25 or target_facts().services and pick(0.3, 0.6, 0.9) or pick(0.6, 0.9, 0.9, 1)
-  local values, lines = {}, {}
-  for _, setting in ipairs(varied) do
-    if chance(fraction) then
-      values[setting.name] = choose(setting.values)
-      lines[#lines + 1] = ("    [%q] = %q,\n"):format(setting.name, values[setting.name])
-    end
+  local fraction = d.bundled and 0.25 or target_facts().services and one_of("varied", 0.3, 0.6, 0.9)
+    or one_of("varied", 0.6, 0.9, 0.9, 1)
+  local values = {}
+  for _, s in ipairs(varied) do
+    values[s.name] = odds("varies " .. s.name, fraction) and decide("value of " .. s.name, choose, s.values) or nil
   end
   use_settings(values)
-  return #lines > 0 and "\n  settings = {\n" .. table.concat(lines) .. "  }," or "", varied
+  return next(values) and values, varied
 end
 
--- Also adds the fault that goes with the regions.
-local function regions(d, run, out, latency, evacuates)
-  local nodes, placement, near = run.cluster.nodes, {}, given "latency" and 2 * latency or 0.001
-  for i = 1, nodes do placement[i] = evacuates and '"east"' or text.name_from { "east", "west" } end
-  placement[1], placement[nodes] = '"east"', '"west"'
-  if evacuates then
-    out:add_every(code("network.delay { nodes = %d, by = %s }", nodes, T(0.6)), run.times.calm, schedules.to_the_end)
-  elseif d.any_fault and d:may_use "cut" and not run.times.faults_end and nodes > 1 and chance(0.3) then
-    out:add_every("partition.region()", run.times.calm, schedules.any(run))
+local function regions(run, latency, evacuates)
+  local nodes, placement = run.cluster.nodes, {}
+  local near, far = given "latency" and 2 * latency or 0.001, run.aims.anywhere:T(0.1)
+  for i = 1, nodes do placement[i] = evacuates and "east" or choose { "east", "west" } end
+  placement[1], placement[nodes] = "east", "west"
+  return { names = { "east", "west" }, rtt = { { near, far }, { far, near } }, placement = placement }
+end
+
+-- With regions, the `storm` gets the fault that goes with them.
+function settings.network(d, run, storm)
+  local x, timeout, evacuates = run.aims.anywhere, run.cluster.timeout,
+    run.procedure and run.procedure.name == "evacuate"
+  -- Some systems give up on an answer after a heartbeat interval, which is often a tenth of the election timeout.
+  local latency = param("latency", data.rounded(d.bundled and run.theme == "elections"
+    and timeout / one_of("latency", 8, 20)
+    or math.min(one_of("latency", 0.0002, 0.0005, 0.002, 0.01, 0.03), timeout / (d.bundled and 20 or 50))))
+  local network = { latency = latency, jitter = field("jitter", latency / 2) }
+  if param("regions", evacuates or not given "latency" and odds("regions", d.bundled and 0.1 or 0.03)) then
+    network = { regions = decide("placement", regions, run, latency, evacuates) }
   end
-  return out:write(code('regions = { names = { "east", "west" }, rtt = { { %s, %s }, { %s, %s } },\n'
-    .. "    placement = { %s } }", near, T(0.1), T(0.1), near, text.joined(placement, ", ")))
-end
 
--- Also returns the nemeses that go with the network.
-function settings.network(d, run)
-  local out, timeout, procedure = schedules.writer(run), run.cluster.timeout, run.theme.procedure
-  local latency = param("latency", run.theme.elections and timeout / pick(8, 20)
-    or math.min(pick(0.0002, 0.0005, 0.002, 0.01, 0.03), timeout / 20))
-  local plain = ("latency = %g, jitter = %s"):format(latency, field("jitter", ("%g"):format(latency / 2)))
-  local evacuates = procedure and procedure.name == "evacuate"
-  local fields = param("regions", evacuates or not given "latency" and chance(0.1))
-    and regions(d, run, out, latency, evacuates) or plain
+  if network.regions and evacuates then
+    storm:every(data.calls("network").delay { nodes = x.nodes, by = x:T(0.6) }, storm:to_the_end())
+  elseif network.regions and run.theme == "storm" and d.any_fault and d:may_use "cut" and x.nodes > 1
+    and not run.times.faults_end and odds("a region is cut off", 0.3) then
+    storm:every(data.calls("partition").region(), decide("region", storm.any_schedule, storm))
+  end
 
   local is_narrow = run.size.small and not run.times.faults_end
-    and (run.load.congested or chance(run.load.bulky and 0.25 or 0.05))
-  local bandwidth = param("bandwidth", is_narrow and 1000000 or 0)
-  return bandwidth > 0 and fields .. ", bandwidth = " .. bandwidth or fields, out
+    and (run.load.congested or odds("narrow", run.load.bulky and 0.25 or 0.05))
+  network.bandwidth = unless_zero(param("bandwidth", is_narrow and 1000000 or 0))
+  return network
 end
 
--- A client of a bundled protocol tries another node after `patience` election timeouts.
-function settings.client(d, run, patience)
+function settings.client(d, run)
   local unit = run.cluster.timeout
   -- The few clients of a short run must not spend it waiting. But on slow links, a healthy cluster needs longer.
-  local is_hasty = run.size.name == "short" and run.workload.simple and not (run.theme.elections or given "latency")
+  local is_hasty = run.size.name == "short" and run.workload.simple
+    and not (run.theme == "elections" or given "latency")
   -- A lying primary can delay every request by 16 election timeouts, so a test of liveness must wait for longer.
-  local least = run.offer.liars > 0 and run.times.tests_quorum and 20 or 0
-  local timeout = param("timeout", Draw.at_least("try_timeout", 1, d.bundled and unit * math.max(least, pick(4, 10, 20))
-    or run.load.timeout or is_hasty and math.max(unit * pick(2, 2, 4), 1) or math.max(8 * unit, 2)))
-  local fields = ("timeout = %g, pinned = %s"):format(timeout, run.load.sided and '"side"' or run.load.pinned)
-  if not d.bundled then return fields end
-  return ("%s, try_timeout = %g"):format(fields, param("try_timeout", math.min(timeout, unit * patience)))
+  local least = run.liars > 0 and run.times.tests_quorum and 20 or 0
+  local timeout = param("timeout", data.rounded(Draw.at_least("try_timeout", 1,
+    d.bundled and unit * math.max(least, one_of("timeout", 4, 10, 20))
+    or run.load.timeout or is_hasty and math.max(unit * one_of("timeout", 2, 2, 4), 1) or math.max(8 * unit, 2))))
+  -- A client of a bundled protocol tries another node after so many election timeouts.
+  local patience = (run.times.tests_quorum or run.classic) and 2 or one_of("try_timeout", 2, 4, 20)
+  return { timeout = timeout, pinned = run.load.sided and "side" or run.load.pinned,
+    try_timeout = d.bundled and param("try_timeout", math.min(timeout, data.rounded(unit * patience))) or nil }
 end
 
 -- A hunt does only what a real file system does, unless --set asks for `folder_sync`.
 local function filesystem()
-  local drawn = field("filesystem", pick('"ext4"', '"ext4"', '"xfs"', '"btrfs"'))
-  local is_strict = param("folder_sync", false)
-  return is_strict and "folder_sync = true" or "filesystem = " .. drawn
+  local name = field("filesystem", "ext4", "ext4", "xfs", "btrfs")
+  return param("folder_sync", false) and { folder_sync = true } or { filesystem = name }
 end
 
-local function bundled_process(d, run, tags)
-  local message_bytes = param("message_bytes", not run.load.bulky and pick(512, 2048, 16384, 0) or 0) -- 0: the default
-  return ([[
-
-  cluster = { election_timeout = %g, heartbeat = %.3f, reads = %q, snapshot_entries = %s, segment_bytes = %s,
-    snapshot_bytes = %s, sync = %s, clock_drift_ppm = %s%s%s },]]):format(run.cluster.timeout,
-    param("heartbeat", run.cluster.timeout / pick(3, 3, 5)), run.cluster.read_mode,
-    param("snapshot_entries", pick(4, 20, 20, 100, 2000)), param("segment_bytes", pick(512, 8192, 1 << 17, 8 << 20)),
-    param("snapshot_bytes", pick(64, 1024, 1 << 20, 1 << 20)),
-    field("sync", pick("{ 0.0002, 0.002 }", "{ 0.002, 0.01 }")), param("clock_drift_ppm", 50000),
-    message_bytes ~= 0 and ", message_bytes = " .. message_bytes or "",
-    tags.power and ", " .. filesystem() or ""), 0
+local function of_any_bundled(run)
+  local timeout = run.cluster.timeout
+  return { election_timeout = timeout, heartbeat = param("heartbeat",
+    data.rounded(timeout / one_of("heartbeat", 3, 3, 5))),
+    reads = run.cluster.read_mode, snapshot_bytes = setting("snapshot_bytes", 64, 1024, 1 << 20, 1 << 20) }
 end
 
-local function bundled_protocol(d, run)
-  local cluster, is_small = run.cluster, run.size.small
-  local lies = run.offer.liars > 0 -- a liar can do most with small queues, and with frequent snapshots in many chunks
-  local log_entries = param("log_entries", pick(256, lies and 256 or is_small and 8192 or 1024, 8192))
-  local snapshot_entries = math.min(is_small and (lies and pick(4, 4, 8, 100) or pick(4, 8, 20, 100, 2000))
-    or pick(20, 200, 2000), log_entries // 4)
-  return ([[ stable = true,
-  cluster = { election_timeout = %g, heartbeat = %.3g, reads = %q, snapshot_entries = %s, message_bytes = %s,
-    log_entries = %s, segment_bytes = %s, snapshot_bytes = %s, sync = %s, costs = %q,
-    clock_drift_ppm = %s%s },]]):format(cluster.timeout, param("heartbeat", cluster.timeout / pick(3, 3, 5)),
-    cluster.read_mode, param("snapshot_entries", snapshot_entries),
-    param("message_bytes", pick(512, lies and 512 or 2048, 16384)), log_entries,
-    param("segment_bytes", pick(512, 8192, 8 << 20)),
-    param("snapshot_bytes", pick(64, 1024, 1 << 20, 1 << 20)),
-    field("sync", pick("{ 0.0002, 0.002 }", "{ 0.0002, 0.002 }", "{ 0.002, 0.01 }")),
-    param("costs", chance(0.15) and "measured" or "none"), param("clock_drift_ppm", pick(50000, 50000, 200000)),
-    d.any_fault and supports "transfer" and not run.times.faults_end and chance(0.04)
-      and ", leader = " .. field("leader", random(cluster.nodes)) or ""), 0
-end
-
-local function third_party(_, run, tags)
-  -- Linux may write files back at any time, and does so after 30 seconds. That needs a longer run.
-  local fields, writeback = {}, tags.power and pick(false, 3, 3, not run.size.dense and 30)
-  if tags.power then
-    fields[1] = ("writeback = %s, %s"):format(field("writeback", writeback), filesystem())
-  end
-  if supports "preempt" then -- Go has races only with several processors, but they make a run slower
-    local processors = tags.preempt and pick(2, 4, 4) or pick(1, 1, 1, 2)
-    fields[#fields + 1] = "processors = " .. param("processors", processors)
-  end
-  return #fields > 0 and ("\n  cluster = { %s },"):format(table.concat(fields, ", ")) or "", writeback == 30 and 20 or 0
-end
-
--- `tags` are those of the faults. Also returns the seconds by which these settings make the run longer.
-function settings.cluster(d, run, tags)
-  return (d.bundled_process and bundled_process or d.bundled and bundled_protocol or third_party)(d, run, tags)
+local function bundled_process(_, run, called)
+  return data.merge(of_any_bundled(run), {
+    snapshot_entries = setting("snapshot_entries", 4, 20, 20, 100, 2000),
+    segment_bytes = setting("segment_bytes", 512, 8192, 1 << 17, 8 << 20),
+    sync = field("sync", { 0.0002, 0.002 }, { 0.002, 0.01 }), clock_drift_ppm = param("clock_drift_ppm", 50000),
+    message_bytes = unless_zero(run.load.bulky and param("message_bytes", 0)
+      or setting("message_bytes", 512, 2048, 16384, 0)),
+  }, called["disk.power_loss"] and filesystem() or {})
 end
 
 -- The limit on values also applies to ranges. With less than this, these workloads could read none.
@@ -133,13 +102,10 @@ local range_bytes = { queue = 1024, jobs = 1024, leases = 256, registry = 256, r
 -- These workloads delete keys, so a full store gets room again.
 local frees_room = { queue = true, jobs = true, lock = true, election = true, leases = true, registry = true }
 
--- Adds tiny limits of the store to the text of settings.cluster. Call it last, so that no other choice depends on it.
-function settings.with_tiny_store(d, run, cluster)
-  if not d.bundled or d.bundled_process or not param("tiny_store", d.has_turn(10, 41)) then return cluster end
-  local fields, name = {}, run.workload.name
-  local function lower(setting, fraction, ...)
-    local value = param(setting, chance(fraction) and pick(...) or 0)
-    if value ~= 0 then fields[#fields + 1] = (",\n    %s = %s"):format(setting, value) end
+local function tiny_store(run)
+  local limits, name = {}, run.workload.name
+  local function lower(limit, p, ...)
+    limits[limit] = unless_zero(param(limit, odds("lowers " .. limit, p) and one_of(limit, ...) or 0))
   end
   lower("store_changes", 0.5, 1, 4, 32)
   lower("store_change_bytes", 0.5, 50, 400, 4000)
@@ -153,10 +119,48 @@ function settings.with_tiny_store(d, run, cluster)
   lower("store_leases", often, 2, 4, 16)
 
   -- The check of a restore needs its one set to take elements to the end.
-  if run.theme.procedure and run.theme.procedure.name == "restore" then often = 0 end
+  if run.procedure and run.procedure.name == "restore" then often = 0 end
   lower("store_value_bytes", often, least_bytes, least_bytes, 4 * least_bytes)
   lower("store_quota_bytes", frees_room[name] and often or often / 5, 1000, 2000, 4000)
-  return (cluster:gsub(" },$", table.concat(fields) .. " },"))
+  return limits
+end
+
+local function bundled_protocol(d, run)
+  local is_small, lies = run.size.small, run.liars > 0 -- a liar can do most with small queues, and many snapshots
+  local log_entries = setting("log_entries", 256, lies and 256 or is_small and 8192 or 1024, 8192)
+  local snapshots = is_small and (lies and { 4, 4, 8, 100 } or { 4, 8, 20, 100, 2000 }) or { 20, 200, 2000 }
+  local places_leader = d.any_fault and supports "transfer" and not run.times.faults_end and odds("places leader", 0.04)
+  return data.merge(of_any_bundled(run), {
+    snapshot_entries = param("snapshot_entries",
+      math.min(decide("snapshot_entries", choose, snapshots), log_entries // 4)),
+    message_bytes = setting("message_bytes", 512, lies and 512 or 2048, 16384), log_entries = log_entries,
+    segment_bytes = setting("segment_bytes", 512, 8192, 8 << 20),
+    sync = field("sync", { 0.0002, 0.002 }, { 0.0002, 0.002 }, { 0.002, 0.01 }),
+    costs = param("costs", odds("costs", 0.15) and "measured" or "none"),
+    clock_drift_ppm = setting("clock_drift_ppm", 50000, 50000, 200000),
+    leader = places_leader and field("leader", decide("first leader", random, run.cluster.nodes)) or nil,
+  }, param("tiny_store", odds("tiny_store", 0.25)) and tiny_store(run) or {})
+end
+
+local function third_party(d, run, called)
+  local cluster = {}
+  if called["disk.power_loss"] then -- Linux may write files back at any time, and does so after 30 seconds
+    cluster = data.merge(filesystem(), { writeback = field("writeback", false, 3, 3, run.times.time >= 40 and 30) })
+  end
+  if supports "preempt" then -- Go has races only with several processors, but they make a run slower
+    cluster.processors = called["process.preempt"] and setting("processors", 2, 4, 4)
+      or setting("processors", 1, 1, 1, 2)
+  end
+  -- Slow syncs widen every window between two steps.
+  if run.theme == "episodes" and d:holds "preempt syncs" and odds("slow syncs", 0.4) then
+    cluster.sync = field("sync", run.aims.anywhere:T(0.01), run.aims.anywhere:T(0.025))
+  end
+  return next(cluster) and cluster
+end
+
+-- `called` is the set of the functions that the nemeses call.
+function settings.cluster(d, run, called)
+  return (d.bundled_process and bundled_process or d.bundled and bundled_protocol or third_party)(d, run, called)
 end
 
 return settings

@@ -95,11 +95,6 @@ static int add_note(lua_State *L) {
     return 0;
 }
 
-static int end_main_phase(lua_State *L) {
-    script_of(L)->cluster->is_over = true;
-    return 0;
-}
-
 const luaL_Reg experiments_core[] = {{"yaml_events", yaml_events},
                                      {"did_you_mean", yaml_did_you_mean},
                                      {"run_translation", run_translation},
@@ -107,5 +102,4 @@ const luaL_Reg experiments_core[] = {{"yaml_events", yaml_events},
                                      {"labels", service_labels},
                                      {"fail_in", fail_in},
                                      {"note", add_note},
-                                     {"end_main_phase", end_main_phase},
                                      {nullptr, nullptr}};

@@ -9,6 +9,8 @@
  * check_programs.c adds the string "check_directory". */
 #include "harness/script/loader/loader.h"
 
+#include "base/embedded.h"
+
 static json_t *make_record(const struct script *s, const char *text) {
     json_t *sets = json_object();
     for (size_t i = 0; i < s->load.options->sets_count; i++)
@@ -65,5 +67,16 @@ static int push_seed(lua_State *L) {
     return 1;
 }
 
-const luaL_Reg generated_core[] = {
-    {"seed", push_seed}, {"generate_scenario", generate_scenario}, {"has_sets", has_sets}, {nullptr, nullptr}};
+/* core.embedded_text(path) returns the text of a file of the source tree. */
+static int push_embedded_text(lua_State *L) {
+    const struct embedded_file *file = embedded_find(luaL_checkstring(L, 1));
+    assert(file);
+    lua_pushlstring(L, file->text, file->size);
+    return 1;
+}
+
+const luaL_Reg generated_core[] = {{"seed", push_seed},
+                                   {"embedded_text", push_embedded_text},
+                                   {"generate_scenario", generate_scenario},
+                                   {"has_sets", has_sets},
+                                   {nullptr, nullptr}};

@@ -10,7 +10,7 @@ void checks_open(lua_State *L);
 extern const luaL_Reg params_globals[], target_settings_globals[];
 
 void scenario_read(lua_State *L); /* reads the returned table, which is on top, into s->scenario */
-extern const luaL_Reg drawn_faults_core[], generated_core[], shape_query_core[], target_core[];
+extern const luaL_Reg drawn_faults_core[], generated_core[], shape_query_core[], streams_core[], target_core[];
 /* Like lua_call, for a function that generates this part of a scenario. It returns a text and the seed's choices, or
  * nothing. Only the text, or nil, stays on the stack. If a stored run has the part, the function is not called. */
 void generate_part(lua_State *L, const char *part, int arguments);

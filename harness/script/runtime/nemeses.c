@@ -10,6 +10,8 @@
 #define RESUMES_WINDOW_NS (5 * NS_PER_MS)
 #define EXPECT_POLL_NS (10 * NS_PER_MS)
 #define SCENARIO_MOMENTS_MAX 256u
+#define TICKET_SHIFT 40 /* in the tag of a wake-up, between the node and the bits of the client loop */
+#define TICKETS_MAX 0xfffffu
 
 static const char cluster_module[] = "nemesis/cluster.lua";
 
@@ -179,6 +181,8 @@ int script_wake(struct script *s, uint64_t tag, struct error *e) {
     uint32_t number = (uint32_t)tag;
     if (s->nemeses.stopped || number >= s->nemeses.count || s->nemeses.slots[number].co_ref == LUA_NOREF) return 0;
     struct nemesis *n = &s->nemeses.slots[number];
+    if (!s->nemeses.looks_ahead && (tag >> TICKET_SHIFT & TICKETS_MAX) != n->ticket) return 0;
+    n->ticket = 0;
     const char *endless_loop = count_resume(n, world_now_ns(s->world));
     if (endless_loop) {
         lua_pushstring(n->co, endless_loop);
@@ -326,22 +330,32 @@ static int record_moment(lua_State *L) {
 }
 
 static int finish_await(lua_State *L, int status, lua_KContext context) {
-    lua_pushinteger(L, script_of(L)->nemeses.running->moment.node + 1);
-    return 1;
+    struct nemesis *n = script_of(L)->nemeses.running;
+    if (n->moment.node == NODE_NONE) n->moment = (struct awaited_moment){};
+    if (n->moment.name) lua_pushinteger(L, n->moment.node + 1);
+    return n->moment.name != nullptr;
 }
 
-/* await { moment =, nodes = }: waits for the moment, and returns the node on which it happened. */
+/* await({ moment =, nodes = }, timeout): waits for the moment, and returns the node on which it happened; or nothing
+ * after the optional timeout. A wake-up cannot be cancelled, so both carry a ticket, which the first one uses up. */
 static int core_await(lua_State *L) {
     struct script *s = script_of(L);
     struct nemesis *n = nemesis_about_to_wait(L, "await");
+    lua_settop(L, 2);
     struct fields f = fields_of(L, 1, "await");
     struct error e;
     if (!fields_string(&f, "moment", &n->moment.name))
         script_fail(L, "await: name a moment; `harrow moments` lists them");
     needs_require(L, needs_of_moment(n->moment.name), "await");
-    if (s->world->ops->wake_at_moment(s->world, n->moment.name, core_nodes_field(&f),
-                                      SCRIPT_TAG | (uint64_t)(n - s->nemeses.slots), &e))
+    uint64_t timeout_ns = lua_isnoneornil(L, 2) ? UINT64_MAX : (uint64_t)seconds_argument(L, 2, "await", 0);
+    uint32_t ticket = timeout_ns == UINT64_MAX ? 0 : s->nemeses.tickets++ % TICKETS_MAX + 1;
+    uint64_t tag = SCRIPT_TAG | (uint64_t)ticket << TICKET_SHIFT | (uint64_t)(n - s->nemeses.slots);
+    if (s->world->ops->wake_at_moment(s->world, n->moment.name, core_nodes_field(&f), tag, &e))
         script_fail(L, "%s", e.text);
+    if (ticket)
+        s->world->ops->wake_at(s->world, world_now_ns(s->world) + timeout_ns,
+                               tag | (uint64_t)NODE_NONE << WAKE_NODE_SHIFT);
+    n->ticket = ticket;
     n->moment.since_ns = world_now_ns(s->world);
     n->sleeping = true;
     return lua_yieldk(L, 0, 0, finish_await);

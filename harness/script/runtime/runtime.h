@@ -17,7 +17,7 @@ void generators_wrap(lua_State *L, struct lua_generator *g, enum script_stream s
 void operations_read(struct fields *scenario); /* reads the field `operations`; call it after reading the workload */
 
 /* needs.c */
-extern const luaL_Reg needs_core[];
+extern const luaL_Reg needs_core[], phases_core[];
 struct declaration needs_declared(lua_State *L, int at); /* of a fault or a nemesis */
 struct declaration declaration_join(struct declaration a, struct declaration b);
 void needs_read(struct fields *scenario); /* sets the scenario's needs; call it after nemesis_log_start */

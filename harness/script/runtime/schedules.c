@@ -62,6 +62,7 @@ static int next_arrival(lua_State *L) {
     struct arrival next;
     luaL_checktype(L, 3, LUA_TTABLE);
     arrivals_reseed(a, script_of(L)->seed);
+    if (script_of(L)->workload.context) arrivals_skip(a, script_of(L)->workload.context->resumed_ns);
     if (!arrivals_next(a, time_argument(L, 2), is_free_in_table, &L, &next)) return 0;
     if (lua_toboolean(L, 4)) arrivals_oldest(a, &next);
     lua_pushinteger(L, (lua_Integer)next.due_ns);

@@ -18,6 +18,7 @@ struct gen_context {
     struct history *history; /* for interning keys and values */
     struct client_layout layout;
     const struct surges *surges; /* NULL outside the main phase */
+    uint64_t resumed_ns;         /* a schedule skips what was due before this time, since an episode had no load */
 };
 struct gen_op {
     uint32_t client; /* a free client */

@@ -151,69 +151,13 @@ function maelstrom.scenario(s)
   return s
 end
 
--- Returns the fields of a scenario for this workload, as text. `o` has the options that all workloads take.
-local function workload_text(name, o)
-  local load = ("clients = %s, rate = %s"):format(o.clients, o.rate)
-  if name == "lin-kv" then
-    return ("workload = register { %s, keys = %s },"):format(load, param("keys", choose { 1, 2, 4 }))
-  end
-  local function_name = name:gsub("-", "_")
-  if not workloads[function_name] then
-    error("harrow must know which workload the node serves: --set workload=NAME, with echo, unique-ids, broadcast, "
-      .. "g-set, g-counter, pn-counter, lin-kv, txn-list-append, txn-rw-register or kafka", 0)
-  end
-  local more = name == "broadcast" and ("\n  cluster = { topology = %q },"):format(param("topology", "grid")) or ""
-  if name:find("^txn") then
-    local checks = {}
-    for model in param("consistency", "strict-serializable"):gmatch("[^, ]+") do
-      checks[#checks + 1] = ("check(%q, { consistency = %q })"):format(name:sub(5), model)
-    end
-    more = ("\n  checks = { %s },"):format(table.concat(checks, ", "))
-  elseif name ~= "echo" and name ~= "unique-ids" then
-    load = ("%s, nodes = %s, converge = %s"):format(load, o.nodes, o.converge or param("converge", 10))
-  end
-  return ("workload = maelstrom.%s { %s },%s"):format(function_name, load, more)
-end
-
-local PACES = { 1, 1, 3, 3, 8, 20 } -- seconds; the long faults outlast the nodes' timeouts
-
--- Returns the texts of some nemeses, whose faults last about `pace` seconds.
-local function draw_nemeses(nodes, pace, default_faults)
-  local names, nemeses = {}, {}
-  for _, name in ipairs(kinds_asked(default_faults)) do
-    if nodes > 1 or kinds[name][1] ~= "link" then names[#names + 1] = name end
-  end
-  for i = 1, #names > 0 and choose { 1, 1, 2, 3 } or 0 do
-    nemeses[i] = ("    every { fault = maelstrom.fault %q, after = 2, min = %g, max = %g, duration = { %g, %g } },\n")
-      :format(choose(names), pace / 4, pace / 2, pace, 1.5 * pace)
-  end
-  return nemeses
-end
+local function generator() return core.import("harness/script/draw/node_programs.lua") end
 
 --| @function maelstrom.draw() -> string
 --| Returns the source of the scenario that a hunt generates for a node program. It has the workload in
 --| `--set workload=NAME`.
 --| @example return given("workload") and drawn(maelstrom.draw()) or { time = 10, workload = register {} }
-function maelstrom.draw()
-  local nodes, pace = param("nodes", choose { 3, 3, 5, 5, 5 }), choose(PACES)
-  local o = { nodes = nodes, clients = param("clients", nodes * random(2)), rate = param("rate", choose { 5, 10, 20 }) }
-  local workload, nemeses = workload_text(param("workload", ""), o), draw_nemeses(nodes, pace, "any")
-  local latency = param("latency", choose { 0.0005, 0.005, 0.02 })
-  local timeout = param("timeout", math.max(choose { 1, 1, 5 }, 10 * latency))
-  if core.byzantine_max(nodes) > 0 and not given "faults" and chance(0.5) then -- the default of `twins` is the limit
-    nemeses[#nemeses + 1] = ("    every { fault = process.twin(), after = 2, max = 1, duration = %g },\n"):format(pace)
-  end
-  return ([[
-return {
-  nodes = %s, time = %g, min_ops = 1,
-  client = { pinned = true, timeout = %g },
-  network = { latency = %g, jitter = %g },
-  %s
-  nemesis = {
-%s  },
-}
-]]):format(nodes, param("time", 8 + 3 * pace), timeout, latency, latency / 2, workload, table.concat(nemeses))
-end
+function maelstrom.draw() return generator().scenario() end
 
 -- A node may acknowledge a request that it has misunderstood. So a read must return a write, with the right type.
 local function proves_service(op, wanted_type)
@@ -230,8 +174,7 @@ end
 --| @arg name string -- the workload, such as `"g-set"`
 --| @example(own) return maelstrom.trial "lin-kv"
 function maelstrom.trial(name)
-  local s = drawn(("return { nodes = 3, time = 8, settle = 0.1, client = { pinned = true, timeout = 1 }, %s }")
-    :format(workload_text(name, { nodes = 3, clients = 3, rate = 10, converge = 0 })))
+  local s = drawn(generator().trial(name))
   local has_lists = name == "broadcast" or name == "g-set" or name == "txn-list-append"
   s.checks = { check("serves", function(history)
     for op in history:ops { status = "ok" } do
@@ -242,4 +185,4 @@ function maelstrom.trial(name)
   return s
 end
 
-return { paces = PACES, draw_nemeses = draw_nemeses, maelstrom = maelstrom }
+return { kinds = kinds, kinds_asked = kinds_asked, workloads = workloads, maelstrom = maelstrom }

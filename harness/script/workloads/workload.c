@@ -201,6 +201,7 @@ static enum gen_state workload_peek(struct generator *g, const struct gen_contex
     if (!w->started) schedule_first_arrivals(w, c);
     if (c->free_clients == 0) return GEN_PENDING;
     if (w->arrivals) {
+        if (c->resumed_ns) arrivals_skip(w->arrivals, c->resumed_ns);
         arrivals_next(w->arrivals, c->now_ns, is_not_busy, c->busy, &w->next);
     } else {
         w->next.client = first_ready_client(w, c);
@@ -394,6 +395,7 @@ static int workload_update(struct generator *g, const struct gen_context *c, con
 
 static int workload_stop(struct generator *g, const struct gen_context *c, struct error *e) {
     const struct workload *w = (struct workload *)g;
+    if (w->arrivals) arrivals_skip(w->arrivals, c->resumed_ns);
     if (w->arrivals) arrivals_stop(w->arrivals, c->now_ns);
     return 0;
 }

@@ -171,6 +171,23 @@ static bool remove_nemesis(struct plan *p, uint32_t n) {
     return true;
 }
 
+static uint32_t one_if_episodes(const struct plan *p) {
+    return p->events_count && p->events[0].episode != p->events[p->events_count - 1].episode;
+}
+
+/* A run of episodes ends in the one that fails, or soon after. The earlier membership changes made its cluster. */
+static bool keep_last_episode(struct plan *p, uint32_t n) {
+    uint32_t count = p->events_count, last = 0;
+    for (uint32_t i = 0; i < count; i++)
+        if (p->events[i].at_ns <= p->origin->violation_ns) last = p->events[i].episode;
+    p->events_count = 0;
+    for (uint32_t i = 0; i < count; i++)
+        if (p->events[i].episode == last || (p->events[i].episode < last && p->events[i].spec.kind == FAULT_MEMBERS))
+            p->events[p->events_count++] = p->events[i];
+    return p->events_count < count;
+}
+
+const struct edit edits_of_episodes[] = {{one_if_episodes, keep_last_episode}, {nullptr, nullptr}};
 const struct edit edits_of_nemeses[] = {{count_events, remove_nemesis}, {nullptr, nullptr}};
 
 static uint32_t count_setting_parts(const struct plan *p) {

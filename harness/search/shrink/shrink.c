@@ -278,6 +278,7 @@ static void run_search_stages(struct search *s, bool shorten_only) {
     s->budget_sixths = shorten_only ? 2 : 4;
     if (expensive) cut_after_violation(s);
     find_failing_plan(s, expensive ? 2 : 16);
+    try_edit_list(s, edits_of_episodes, expensive ? 2 : 16);
     if (expensive) try_edit_list(s, edits_of_nemeses, 1);
     for (uint32_t seeds = 1; seeds <= (expensive || shorten_only ? 1 : 64); seeds *= 4) apply_removals(s, seeds);
     if (shorten_only) return;

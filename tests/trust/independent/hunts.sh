@@ -18,20 +18,16 @@ hunt() { # DEFECT OPTION...
 }
 
 if [ "${1:-first}" = first ]; then
-    for case in ack-before-sync=3 deposed-says-retry=5; do
-        hunt "${case%=*}" --seeds "${case#*=}..60"
+    for case in ack-before-sync=power_loss deposed-says-retry=cut_leader; do
+        hunt "${case%=*}" --seeds 1..20 --set "classic=${case#*=}"
         expect_status "a hunt finds ${case%=*}" 1
     done
     finish
 fi
 
-found=0
-for defect in $(cut -d ' ' -f 1 "$here/servers/defects.txt" | xargs); do
-    hunt "$defect" --seeds 1..60
-    echo "# $defect: $(jq -r '.first_failure_seed // "not found"' out.txt)"
-    found=$((found + (status == 1)))
-done
-expect "60 seeds find $found of the 20 defects" [ $found -ge 14 ]
+run bench hunt --target "./store.lua:bin=$PWD/server" --bugs "$here/servers/defects.tsv" --seeds 1..60 --json
+sed 's/^/# /' err.txt
+expect_json "60 seeds find at least 14 of the 20 defects" 0 '[.systems[].bugs[] | select(.found)] | length >= 14'
 hunt none --seeds 1..300 -k
 expect_status "no run of the correct store is invalid" 0
 expect "and at most 4 % are unknown or have an idle fault" [ "$(missed_seeds)" -le 12 ]

@@ -1,4 +1,4 @@
-/* The planted defects, of which at most one is switched on. defects.txt describes them. */
+/* The planted defects, of which at most one is switched on. defects.tsv describes them. */
 #ifndef DEFECT_H
 #define DEFECT_H
 

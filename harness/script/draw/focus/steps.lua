@@ -1,7 +1,6 @@
--- The first part of a scenario of focus.lua: random transactions, and a model of the store that predicts every answer.
--- The workloads use the steps in a few fixed patterns, each with keys of one type. These transactions mix the steps on
--- the same keys, so many of them fail halfway. The `watch` workload tests `changes` and `compact`.
-return { text = [=[
+-- Random transactions, and a model of the store that predicts every answer. The workloads use the steps in a few fixed
+-- patterns, each with keys of one type. These transactions mix the steps on the same keys, so many of them fail
+-- halfway. The `watch` workload tests `changes` and `compact`.
 local KEYS, LEASES, TTL_MS = { "a", "a1", "a2", "b" }, { "x", "y" }, 3600000 -- the keys are sorted; no lease expires
 local ANSWERED = { read = true, range = true, past = true, revision = true, ["else"] = true, leases = true,
   grant = true, keepalive = true, revoke = true }
@@ -130,8 +129,9 @@ end
 
 -- Returns the answers, or nil and the status of the step that has failed.
 local function run_branch(steps, from, to, answers)
-  local t, status = { rows = copy(rows_at[revision]) }, nil
+  local t = { rows = copy(rows_at[revision]) }
   for i = from, to do
+    local status
     status, answers[i] = run_step(t, table.unpack(steps[i]))
     if status ~= "ok" then return nil, status end
   end
@@ -179,4 +179,16 @@ local function follows_the_model(history)
   return true
 end
 
-]=] }
+return {
+  settle = 60, min_ops = 1, stable = true,
+  nodes = 3, time = 8, client = { timeout = 30, try_timeout = 0.1 },
+  cluster = { snapshot_entries = choose { 8, 50 }, snapshot_bytes = choose { 64, 1 << 20 },
+    reads = choose { "index", "log" } },
+  workload = generator { clients = 1, ordered = true, recipes = { transact = transact },
+    gen.rate(50, draw_transaction) },
+  nemesis = {
+    every { fault = process.restart("leader"), min = 1, max = 3 },
+    every { fault = network.loss { p = 0.2, clients = "only" }, min = 1, max = 2, duration = 0.5 },
+  },
+  checks = { check("the store follows its model", follows_the_model) },
+}
