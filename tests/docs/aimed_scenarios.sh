@@ -22,6 +22,6 @@ grep -v '^#' "$measure/$name-bugs.tsv" >all.tsv
 while read -r id scenario; do
     awk -F '\t' -v id="$id" 'NR == 1 || $1 == id' all.tsv >one.tsv
     run bench hunt "$measure/$name/$scenario" --target "$target" --bugs one.tsv --seeds 1..12 -j 1 --json
-    expect_json "$scenario finds $id" 0 '.systems[0].bugs[0].found'
+    expect_json "$scenario finds $id" 0 '.figures.systems[0].bugs[0].found'
 done < <(awk -F '\t' 'NR > 1 && $6 { print $1, $6 }' all.tsv)
 finish

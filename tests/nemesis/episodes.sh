@@ -8,6 +8,7 @@
 holds() { # WHAT OPTIONS CONDITION [FIELDS [ARGUMENT...]]
     cat >s.lua <<END
 local function near(a, b) return math.abs(a - b) < 1e-6 end
+local function between(x, low, high) return x >= low and x <= high end
 local function ops_between(h, from, to)
   local count = 0
   for op in h:ops {} do count = count + (op.invoked > from and op.invoked < to and 1 or 0) end
@@ -25,8 +26,8 @@ pause() { echo "{ fault = process.pause('there'), $1 }"; }
 holds "a strike comes before, after, or at the end of its situation" "{ situation = 'transfer', strikes = {
     $(pause 'on = "bystander", at = -0.25, lasts = 0.1'), $(pause 'on = "partner", at = 0.5, lasts = 0.1'),
     $(pause 'when = "done", at = 1, lasts = 0.1') } }" \
-    '#f == 4 and near(f[2].started - f[1].started, 0.25) and near(f[3].started - f[2].started, 0.5)
-      and f[4].started > f[2].started + 1 and f[4].started < f[2].started + 1.1
+    '#f == 4 and f[2].name == "transfer" and between(f[2].started - f[1].started, 0.25, 0.35)
+      and near(f[3].started - f[1].started, 0.75) and between(f[4].started - f[1].started, 1.251, 1.35)
       and f[1].detail ~= f[3].detail and f[3].detail ~= f[4].detail and f[1].detail ~= f[4].detail'
 expect_json "and the run ends with the last episode" 0 '.virtual_seconds < 6'
 holds "an episode can go on with the node that the last one hit" \

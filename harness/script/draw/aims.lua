@@ -32,8 +32,8 @@ local function find(d, cluster)
     tolerates_crash = not (d.forgets and d.any_fault and cluster.nodes < 3),
     expendable = expendable ~= nil, -- only one node ever loses its data, and the rest of its kind must be a majority
     replaceable = #kinds <= 1 or supports "failover" or not names_leader(), -- see Anywhere:doomed
-    fails_over = cluster.nodes >= 3 and #kinds <= 1 and not supports "leaders"
-      and (d.bundled or supports "failover" and names_leader()),
+    fails_over = cluster.nodes >= 3 and #kinds <= 1
+      and (d.bundled or supports "failover" and names_leader() and not supports "leaders"),
   }
   local can_stop = d:may_use "kill" or d:may_use "stop" or d:may_use "pause" and not d.avoid
   d:assume { programs = #programs > 0 and can_stop, kinds = #kinds > 1 and (can_stop or d:may_use "cut") }

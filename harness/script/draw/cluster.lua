@@ -34,7 +34,7 @@ end
 -- One or two nodes rule out most faults and kinds of run.
 local function bundled_nodes(d)
   local is_free = d.any_fault
-    and not (given "quorum" or given "procedure" or given "members" or given "elections" or given "situations")
+    and not (given "quorum" or given "procedure" or given "members" or given "elections" or d:selection "situations")
   if is_free and odds("tiny", 0.04) then return random(2) end
   return d.stated.byzantine and pick(4, 4, 4, 4, 4, 4, 4, 4, 4, 5, 7) or d.bundled_process and pick(3, 3, 3, 3, 3, 5)
     or pick(3, 3, 3, 3, 5, 5, 5, 5, 4, 7)
@@ -68,7 +68,7 @@ local function choose_byzantine(d, run)
   local offers_twins, offers_liars = core.contains(run.faults, faults.named.twin),
     core.contains(run.faults, faults.named.lie)
   local is_free = not run.wants_members and (given "procedure" or "none") == "none" and given "episodes" ~= "true"
-    and not given "situations"
+    and not d:selection "situations"
   local may_twin = is_free and given "quorum" ~= "true" and (given "liars" or "0") == "0"
   local draws_twins = may_twin and offers_twins
     and (not (d.any_fault or offers_liars) or odds("twins", offers_liars and d.any_fault and 0.35 or 0.5))

@@ -22,7 +22,7 @@ function themes.choose_size(d, run)
   local boots_twins = run.twins > 0 and not given "size" -- a short run would end before they are ready
   local short_runs = not (d.bundled or d:selection "procedure" and given "procedure" ~= "none" or boots_twins
     or given "quorum" == "true")
-  local is_free = given "episodes" ~= "true" and not given "situations"
+  local is_free = given "episodes" ~= "true" and not d:selection "situations"
   d:assume { short_runs = short_runs, shared = short_runs and not given "size",
     long_runs = given "size" ~= nil or d:holds "simulator", -- processes cost too much
     promises = promises_failover(d) and (given "size" ~= nil or run.workload.simple == true and is_free) }

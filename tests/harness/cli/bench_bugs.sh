@@ -30,11 +30,11 @@ printf '\xef\xbb\xbfwhat\tid\tlog\tfailure\r\n-\tlog\tgoodbye\t^logs/\r\n-\tchec
 printf -- '-\tnever\r\n-\tright\thello\t^logs/.*BUG\r\n' >>bugs.tsv
 bench --target ./dies.lua:word=BUG --json
 expect_json "only the bug with this failure and this log is found" 0 \
-    '[.systems[0].bugs[] | [.id, .finds]] == [["log", 0], ["check", 0], ["never", 0], ["right", 2]]'
+    '[.figures.systems[0].bugs[] | [.id, .finds]] == [["log", 0], ["check", 0], ["never", 0], ["right", 2]]'
 printf 'id\tfailure\tsetting\nharmless\t.\tword=ok\nharmful\t.\tword=BUG\n' >bugs.tsv
 bench --target ./dies.lua --json
 expect_json "a bug with a setting has its own hunt, which ends at the first find" 0 \
-    '[.systems[] | [.bugs[0].found, .seeds_run]] == [[false, 2], [true, 1]]'
+    '[.figures.systems[] | [.bugs[0].found, .seeds_run]] == [[false, 2], [true, 1]]'
 run bench hunt s.lua --bugs bugs.tsv --target ./dies.lua --for 0.001 -j 1 --json
-expect_json "--for limits the CPU time" 0 '.systems[0].seeds_run == 1'
+expect_json "--for limits the CPU time" 0 '.figures.systems[0].seeds_run == 1'
 finish
