@@ -18,6 +18,7 @@ local waits = core.import("nemesis/waits.lua")
 local contains = core.contains
 
 local IN_FLIGHT = 1 / 16 -- of the patience: the time in which followers may still get entries of a lost leader
+local CANDIDATE_POLL_SECONDS = 0.002 -- an election takes about one round trip and two syncs
 
 local function members() return core.import("nemesis/members.lua") end -- most runs change none
 
@@ -38,7 +39,8 @@ end
 
 local function await_candidate(cluster, scene)
   if not scene.candidacy then
-    return waits.wait_until(function() return successor(cluster, scene, true) end, scene.patience)
+    local function candidate() return successor(cluster, scene, true) end
+    return waits.wait_until(candidate, scene.patience, CANDIDATE_POLL_SECONDS)
   end
   sleep(IN_FLIGHT * scene.patience)
   return cluster:await(scene.candidacy, cluster:without(scene.leader), scene.patience)

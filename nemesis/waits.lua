@@ -4,12 +4,12 @@ local core = ...
 local POLL_SECONDS = 0.02
 
 -- Returns the condition's result once it holds; or false after `seconds`, which is by default never.
-local function wait_until(condition, seconds)
+local function wait_until(condition, seconds, poll_seconds)
   local deadline = now() + (seconds or math.huge)
   while true do
     local result = condition()
     if result or now() >= deadline then return result or false end
-    sleep(POLL_SECONDS)
+    sleep(poll_seconds or POLL_SECONDS)
   end
 end
 

@@ -39,15 +39,19 @@ holds "without a look, the next episode begins while the strike lasts" \
 holds "a strike on the new leader comes while the old one is away" \
     "{ situation = 'new_leader', away = 1, strikes = { $(pause 'lasts = 0.1') } }" \
     'f[2].started > f[1].started + 0.1 and near(f[1].ended - f[2].started, 1)'
-holds "a strike waits for its moment" "{ situation = 'election', strikes = {
-    $(pause 'on = "anyone", when = "a leader was elected", lasts = 0.1') } }" 'f[2].started < f[1].started + 1.4'
+holds "a strike waits for its moment" "{ actor = 'leader', strikes = { $(pause 'lasts = 2'),
+    $(pause 'on = "anyone", when = "a leader was elected", lasts = 0.1') } }" \
+    'between(f[2].started - f[1].started, 0.1, 1.4) and f[2].nodes[1] == h:leaders()[2].node'
+holds "an election begins with a candidate" "{ situation = 'election', strikes = { $(pause 'lasts = 0.1') } }" \
+    'f[2].started > f[1].started + 0.1 and f[2].started < h:leaders()[2].started' 'network = { latency = 0.01 },'
 holds "but not for ever" "{ strikes = { $(pause 'when = "a leader handed over"') } }, { situation = 'transfer' }" \
     'near(f[1].started, 3.501) and near(f[1].ended, 4.501)'
 holds "an idle episode has no load, and the load returns without a burst" \
     "{ idle = true, strikes = { $(pause 'lasts = 2') } }, { strikes = { $(pause 'lasts = 1') } }" \
     'ops_between(h, f[1].started, f[1].ended) == 0 and ops_between(h, f[1].ended, f[2].ended) > 20
       and ops_between(h, f[1].ended, f[1].ended + 0.5) < 50'
-expect_json "so no request counts as unsent" 0 '[.notes[].id | select(test("unsent|behind"))] == []'
+expect_json "so no request counts as unsent" 0 \
+    '.notes == [] and (check("load").detail | test("^[0-9]+ of [0-9]+ [a-z ]+$"))'
 holds "membership changes stay within the range of voters" \
     "voters = { 3, 4 }, { situation = 'removal' }, { situation = 'join' }, { situation = 'replacement' }" \
     '#f == 3' 'spares = 2,'

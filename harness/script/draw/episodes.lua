@@ -95,7 +95,14 @@ local function draw_strike(plan, situation, overlaps)
   return strike
 end
 
-local function draw_situation(plan, rows)
+-- The same fault again, while the node still deals with the first one.
+local function draw_echo(x, strike)
+  local echo = data.merge({}, strike)
+  echo.at = data.rounded((strike.at or 0) + (strike.lasts < x:T(0.5) and strike.lasts or 0) + spread(x, 0.02, 1))
+  return echo
+end
+
+local function draw_situation(plan, rows, is_idle)
   local d, row = plan.d, plan.d:use(plan.d:choose("situation", rows, plan.situation_weight))
   local episode, tasks = { situation = row.name, actor = row.actors and decide("actor", choose, row.actors) }, d:tasks()
   if row.away then
@@ -105,20 +112,24 @@ local function draw_situation(plan, rows)
   end
   if row.name == "election" and d:holds "io_steps fuse syncs durable" then episode.candidacy = "before sync" end
   -- After a compaction, a node that lacks entries needs a snapshot.
-  if tasks[1] and (row.name == "task" or odds("compacts", 0.25)) then episode.task = decide("task", choose, tasks) end
+  if tasks[1] and (row.name == "task" or odds("compacts", is_idle and 0.6 or 0.25)) then episode.task = decide("task", choose, tasks) end
   if row.starts == "members" then episode.keep_running = odds("keep running", 0.5) or nil end
   return episode, row
 end
 
 local function draw_episode(plan, rows, is_last)
-  local episode, situation = draw_situation(plan, rows)
+  local is_idle = plan.may_idle and odds("idle", 0.25)
+  local episode, situation = draw_situation(plan, rows, is_idle)
   -- Some bugs need several steps without any healing between them.
   local overlaps = not is_last and odds("overlaps", 0.3)
   episode.strikes = {}
   for i = 1, one_of("strikes", 1, 1, 1, 2, 2, 3) do
     episode.strikes[i] = decide("strike " .. i, draw_strike, plan, situation, overlaps and i == 1)
   end
-  episode.idle = plan.may_idle and odds("idle", 0.25) or nil
+  if odds("has an echo", 0.2) then
+    table.insert(episode.strikes, decide("echo", draw_echo, plan.x, episode.strikes[#episode.strikes]))
+  end
+  episode.idle = is_idle or nil
   if overlaps then episode.look = false end
   return episode
 end
