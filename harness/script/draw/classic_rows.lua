@@ -154,19 +154,22 @@ return {
   -- a node that exits, and then trusts what it can read.
   { name = "failing_disks", needs = "known_bugs durable", uses = "disk power", lasts = 28, load = "sectors",
     make = function(x)
-      local function round(errors, wait)
-        return strikes({ fault = disk.error("all", errors), lasts = x:T(2) },
-          { fault = disk.power_loss("all", { keep = 0, tear = 0 }), at = x:T(2 + wait), lasts = AT_ONCE })
+      local function round(errors, length, wait)
+        return strikes({ fault = disk.error("all", errors), lasts = x:T(length) },
+          { fault = disk.power_loss("all", { keep = 0, tear = 0 }), at = x:T(length + wait), lasts = AT_ONCE })
       end
-      return shuffle { round({ sync = 0.1 }, 0), round({ sync = 1 }, 6), round({ sync = 0, write = pick(1, 0.3) }, 0) }
+      local list = times(3, function() return round({ sync = 0.3 }, 0.4, 0) end) -- before a snapshot can repair it
+      list[4], list[5] = round({ sync = 1 }, 2, 6), round({ sync = 0, write = pick(1, 0.3) }, 2, 0)
+      return shuffle(list)
     end },
 
   -- Each leader is cut off with entries that only it has, and returns when its successor has hardly begun. This is the
   -- pattern of figure 8 in Ongaro and Ousterhout's paper on Raft.
-  { name = "succession", needs = "links takeover known_leader", uses = "cut delay", lasts = 24, pinned = "side",
+  { name = "succession", needs = "links takeover known_leader", uses = "cut delay", lasts = 36, pinned = true,
     make = function(x)
-      local list = times(8, function(i) return { situation = "new_leader", away = { 0, x:T(0.1, 0.5) },
-        look = i == 8 } end)
+      local list = times(16, function(i)
+        return { situation = "new_leader", away = { 0, x:T(0.03, 0.1, 0.5) }, look = i % 4 == 0 }
+      end)
       return { rest = 0, from_now_on(network.delay { by = x:T(0.03, 0.06) }), table.unpack(list) }
     end },
 
@@ -176,7 +179,8 @@ return {
         { situation = "removal", actor = "leader" } }
     end },
 
-  -- The second change reaches no other node, so its leader must take it back. Then that node should lead again.
+  -- The removals reach no other node, so their leader must take them back: under load perhaps with a snapshot, and
+  -- without load by truncating its log. Then that node should lead again.
   { name = "missed_change", needs = "links takeover changeable", uses = "members cut", lasts = 36, spares = 1,
     load = "snapshots", make = function(x)
       local function cut(role, timeouts)
@@ -184,6 +188,7 @@ return {
       end
       return { { situation = "join", strikes = cut("bystander", 8) },
         { situation = "removal", strikes = cut("leader", 5) },
+        { situation = "removal", strikes = cut("leader", 5), idle = true },
         supports "transfer" and { situation = "transfer", actor = "same" } or { situation = "new_leader" } }
     end },
 

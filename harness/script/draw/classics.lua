@@ -93,7 +93,7 @@ local loads = { usual = { reads = 3, keys = { 2, 5, 20 }, operations = 500 } }
 for name, load in pairs {
   writes = { reads = 1 }, -- for a minority. It has no deletes, because that of an absent key needs no quorum
   reads = { reads = 12, keys = { 1, 2 }, operations = 1200 }, -- few clients of a lost leader get stuck in a write
-  sectors = { value_bytes = 2000 }, -- a part of such a value can be lost
+  sectors = { value_bytes = 12000 }, -- such a value has pages of its own, which can be lost
   snapshots = { reads = 1, deletes = true, keys = { 10, 40 }, operations = 1000 },
 } do loads[name] = extend(loads.usual, load) end
 
