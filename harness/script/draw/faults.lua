@@ -77,7 +77,8 @@ local function crash(d) return either(d:may_use "kill" and process.kill, d:may_u
 --| - `idle`, `probe_requests`, `probe_replies`: they reproduce details of Kubernetes for imported experiments.
 --| - `errno`: `disk.error` and `disk.full` already give the errors that real disks give.
 --| - `read_delay`, `write_delay`: they work only in real time.
---| - `name_faults`: generated nemeses declare what they need.
+--| - `disk_faults`, `name_faults`: generated nemeses declare what they need.
+--| - `folder_sync`: it is stricter than any real file system. `--set folder_sync=true` asks for it.
 --| - `partition.groups`, `network.slow_link`, `network.storm`: they are special cases or combinations of generated
 --|   faults.
 --| - `byte_cost`, `sync_cost`, `read_cost`: a hunt uses `costs = "measured"`, which sets them all.

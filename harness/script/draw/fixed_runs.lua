@@ -14,7 +14,7 @@ local FIRST_SEED = 47 -- the earlier ones give each workload and each classic ex
 --| With `--set focus=calm,transfers`, every [generated scenario](hunts.md#focused-runs) is one of these focused runs
 --| of a bundled protocol. `none` turns them off.
 --|
---| By default, 18 % of the seeds from 47 on have one of the kinds that suit the protocol:
+--| By default, 18 % of the seeds after the first 55 have one of the kinds that suit the protocol:
 --|
 --| - `calm`: there are no faults. Every operation must succeed, nine in ten within 15 round trips, and the leader must
 --|   stay. A heartbeat comes only every 50 round trips, so an answer that waits for a timer is too late.
@@ -49,7 +49,8 @@ local function choose_row(d)
     if offered and offered[1] then return in_turn(offered) end
   end
   if core.has_sets() or core.seed() < FIRST_SEED then return nil end
-  return Draw.odds("overload", 0.02) and d:choose("kind", d:offered(overload, "overload"))
+  local stresses = d:offered(overload, "overload")
+  return stresses[core.seed() - FIRST_SEED + 1] or Draw.odds("overload", 0.015) and d:choose("kind", stresses)
     or Draw.odds("focus", 0.18) and d:choose("kind", d:offered(focused, "focus"))
 end
 

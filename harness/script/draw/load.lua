@@ -74,7 +74,7 @@ local function vary_registers(d, run, load)
   if not is_small and odds("thousands of keys", 0.3) then load.keys = 2000 end -- snapshots of many chunks
   -- Long runs are too rare to combine many keys with deletes, or with a replica that must catch up.
   local is_cheap = is_small and d:holds "simulator"
-  load.many_keys = load.keys == 2000 or is_cheap and odds("many keys", tests_quorum and 0.33 or 0.05)
+  load.many_keys = load.keys == 2000 or is_cheap and odds("many keys", tests_quorum and 0.5 or 0.05)
   if is_cheap and load.many_keys then load.keys, load.rate = 200, math.max(load.rate, tests_quorum and 30 or 60) end
   -- Large values on narrow links.
   load.congested = is_cheap and not tests_quorum and run.theme ~= "procedure" and odds("congested", 0.035)

@@ -8,7 +8,7 @@ local procedures = {}
 -- `make` gets an aim, the options that all procedures have, and the target's settings that may vary. Those that run
 -- `alone` get no further fault: it could make every region look slow, or spoil the backup.
 local rows = {
-  { name = "restart", needs = "links", uses = "stop",
+  { name = "restart", weight = 2, needs = "links", uses = "stop",
     make = function(x, o) return operator.restart(data.merge(o, { down = x:T(0.1, 2), pause = x:T(0.1, 2) })) end },
   { name = "upgrade", needs = "settings links", uses = "stop", make = function(x, o, varied)
     local setting = choose(varied)
@@ -24,7 +24,7 @@ local rows = {
       return operator.evacuate(data.merge(o, { limit = x:T(0.5), notice = x:T(3), times = 1 }))
     end },
   -- A restore loses writes by design, so it has its own workload and check. Only `register` gives way to that.
-  { name = "restore", weight = 5, needs = "backup links restore restarts", alone = true, checks = { calls.restored() },
+  { name = "restore", weight = 12, needs = "backup links restore restarts", alone = true, checks = { calls.restored() },
     workload = { name = "set", make = function(w) return calls.set(w:load { keys = 2,
       mix = { ["set-add"] = 1 } }) end },
     make = function(x, o) return operator.restore(data.merge(o, { age = x:T(1, 6), down = x:T(1) })) end },

@@ -31,16 +31,16 @@ end
 
 -- The key of --set with a theme's name asks for it, or excludes it. `lacks` is the error if it is impossible then.
 local rows = {
-  { name = "storm", weight = 50, weight_if = { log_of_third_party = 22 } },
+  { name = "storm", weight = 45, weight_if = { log_of_third_party = 22 } },
   { name = "episodes", weight = 22, weight_if = { log_of_third_party = 70 }, needs = "strikes", usually = "busy_size",
     lacks = "a fault that can be a strike; transfer, behind, cascade, moment and members cannot" },
   { name = "elections", weight = 12, weight_if = { third_party = 5 }, needs = "links",
     usually = "simple busy_size any_fault known_bugs failover", uses = "delay late transfer",
     lacks = "--set nodes=3 or more" },
-  { name = "quorum", weight = 12, weight_if = { has_liars = 150 }, needs = "quorums", fixes_members = true,
+  { name = "quorum", weight = 28, weight_if = { has_liars = 150 }, needs = "quorums", fixes_members = true,
     usually = "roomy_size minorities", lacks = "--set nodes=3 or more, --set workload=register,append, and a bundled "
       .. "protocol or a target file with `failover` and without shards or kinds" },
-  { name = "procedure", weight = 8, weight_if = { third_party = 3 }, needs = "procedures", fixes_members = true,
+  { name = "procedure", weight = 10, weight_if = { third_party = 3 }, needs = "procedures", fixes_members = true,
     usually = "any_fault busy_size has_time", lacks = "another procedure" },
 }
 

@@ -9,26 +9,12 @@
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
-# The first seeds that find these bugs. All others take at most 30. After a change to the generated scenarios, a bug may
-# show only before its entry; correct the entry then.
-declare -A known_seeds=(
-    [raft/transfer-never-ends]=44 [raft/old-reply-counted]=132 [raft/lease-after-transfer]=65
-    [raft/vote-despite-lease]=59 [raft/vote-after-restart]=59 [raft/refusal-confirms-round]=132
-    [raft/vote-after-late-reply]=160 [multipaxos/wiped-acceptor]=512 [multipaxos/handover-ends-any-lease]=65
-    [paxos/read-round-reused]=121 [paxos/repeats-payloads]=224 [epaxos/endless-dependencies]=127
-    [epaxos/repeats-payloads]=224 [chain/own-grant-omitted]=239 [pbft/first-prepared-wins]=701
-    [pbft/false-history]=877 [pbft/full-queue]=1200 [pbft/endless-transfer]=346 [pbft/follows-one-replica]=362
-    [pbft/proposal-below-top]=1640 [pbft/old-openings]=57
-    [chain/resends-backlog]=959 [paxos/fixed-deadlines]=2026
-    [store/sync-error-ignored]=40 [store/no-sync-at-start]=40 [store/torn-tail-refused]=112
-)
-
 every=${1:-1} bugs=0
 finds() { # scenario, bug
     [ $((bugs++ % every)) -eq 0 ] || return 0
     local strict=()
     [ "$2" != store/data-folder-not-synced ] || strict=(--set folder_sync=true)
-    run hunt "$1" --mutant "$2" "${strict[@]}" --seeds "${known_seeds[$2]:-1}..$seeds" -j 1 --no-shrink --no-report
+    run hunt "$1" --mutant "$2" "${strict[@]}" --seeds "1..$seeds" -j 1 --no-shrink --no-report
     expect_status "$1 finds $2" 1
 }
 

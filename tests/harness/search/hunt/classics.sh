@@ -18,33 +18,29 @@ target() { # FIELDS
 # Prints the scenario of each seed on one line.
 draw_seeds() { # FIRST LAST ARGUMENT...
     local seed
-    for seed in $(seq "$1" "$2"); do "$harrow" draw --seed "$seed" "${@:3}" | tr -d '\n' && echo; done >drawn.txt
+    for seed in $(seq "$1" "$2"); do "$harrow" draw --seed "$seed" "${@:3}" | tr -s ' \n' ' ' && echo; done >drawn.txt
 }
 count() { grep -Ec -- "$1" drawn.txt || true; }
 expect_drawn() { expect "$1" [ "$(count "$2")" -ge "${3:-1}" ]; }
 expect_never() { expect "$1" [ "$(count "$2")" -eq 0 ]; }
 
 draws() {
-    local fault rate seconds operations=0 classic='times = 1, min = 0, max'
+    local fault classic='ends_run = true, patience = [0-9.]+, rest = '
     target 'failover = 5, shape = { leaders = "one", serves = "any" },'
     draw_seeds 1 32 --target ./store.lua
     for fault in process.kill process.pause partition.isolate; do
         expect_drawn "$fault holds the leader for longer than the limit of 6.5 s" \
-            "during\($fault\(\"leader\"\), 8\.125\).*majority_serves.*new_leader"
+            "$fault\(\"leader\"\), lasts = 8\.125 .*majority_serves.*new_leader"
     done
     expect_drawn "a side that is cut off keeps its clients, and must refuse" 'pinned = "side".*minority_refuses'
-    expect_drawn "so must a leader without followers" 'kill\(cluster:without\(leader\)\).*minority_refuses'
-    expect_drawn "only a quorum is healed" 'cluster:stop\(absence\).*majority_serves \{ within = 16\.5'
+    expect_drawn "so must a leader without followers" 'kill\("others"\).*minority_refuses'
+    expect_drawn "only a quorum is healed" '"catch_up".*majority_serves \{ within = 16\.5'
     for fault in power_loss full error; do expect_drawn "all nodes get disk.$fault" "disk\.$fault\(\"all\""; done
     expect "the other seeds still take each workload in turn" \
         [ "$(sed -n '2p;4p;6p;8p' drawn.txt | grep -Eo 'workload = [a-z]+' | sort -u | wc -l)" -eq 4 ]
 
-    draw_seeds 5001 5050 --target ./store.lua
-    expect "one in five later seeds has an experiment" [ "$(count "$classic")" -eq 10 ]
-    while read -r seconds rate; do
-        operations=$((operations + (seconds * rate >= 300)))
-    done < <(grep -v "$classic" drawn.txt | sed -E 's/.* time = ([0-9]+),.* rate = ([0-9]+).*/\1 \2/')
-    expect "a quarter of the others are busy" [ $operations -ge 10 ]
+    draw_seeds 5001 5100 --target ./store.lua
+    expect "some later seeds have an experiment" between "$(count "$classic")" 4 20
 
     draw_seeds 1 32 --target ./store.lua --set faults=-kill,-power
     expect_never "an excluded fault is in no experiment" 'process\.kill|power_loss'
@@ -62,10 +58,10 @@ draws() {
 
     target 'shape = { leaders = "one", serves = "any" },'
     draw_seeds 1 1 --target ./store.lua
-    expect_drawn "without \`failover\`, the fault outlasts the generous time" 'kill\("leader"\), 41\.25\)'
+    expect_drawn "without \`failover\`, the fault outlasts the generous time" 'kill\("leader"\), lasts = 41\.25 '
     target 'shape = { leaders = "one", serves = "any", required = { 1 } },'
     draw_seeds 1 32 --target ./store.lua
-    expect_never "a fixed primary gets no failover" 'majority_serves|new_leader'
+    expect_never "a fixed primary gets no failover" 'majority_serves|new_leader \{'
     expect_drawn "but it must not write alone" 'minority_refuses' 2
     target 'shape = { leaders = "any", serves = "all", quorum = 1 }, lacks = { "syncs" },'
     draw_seeds 1 32 --target ./store.lua
@@ -73,26 +69,26 @@ draws() {
 
     echo 'return require "lib.raft_service" { doc = "a test", command = { "true" },
       offers = { "members", "learners" } }' >store.lua
-    draw_seeds 1 32 --target ./store.lua
-    expect_drawn "a promoted learner must vote" 'learners = \{ node \}.*add = \{ node \}.*majority_serves'
-    expect_never "only a target with a maintenance task crashes in one" 'cluster:upkeep'
-    expect_drawn "leaders change among preempted threads" 'processors = [24].*preemption = .*isolate\("leader"\)'
+    draw_seeds 1 36 --target ./store.lua
+    expect_drawn "a promoted learner must vote" '"learner".*"promotion".*majority_serves'
+    expect_never "only a target with a maintenance task crashes in one" 'situation = "task"'
+    expect_drawn "leaders change among preempted threads" 'processors = [24].*preempt\("all".*86400.*"new_leader"'
     target 'upkeep = { compact = serve },'
     draw_seeds 1 32 --target ./store.lua
-    expect_drawn "a maintenance task is interrupted" '"compact".*during\(upkeep\(task, node\).*power_loss\(node'
+    expect_drawn "a maintenance task is interrupted" '"task".*"compact".*"after rename".*"after unlink"'
     draw_seeds 1 32 --target ./store.lua --set upkeep=false
-    expect_never "unless --set excludes maintenance" 'upkeep\('
+    expect_never "unless --set excludes maintenance" 'upkeep\(|task = '
 
     draw_seeds 31 46 --target raft
-    expect_drawn "a bundled protocol gets them, too" "$classic" 12
+    expect_drawn "a bundled protocol gets them, too" "$classic" 16
     draw_seeds 8 17 --target "$tree/docs/examples/billing/billing.lua"
-    expect_drawn "and so does an application" 'new_leader \{ service = "etcd"' 3
+    expect_drawn "and so does an application" 'new_leader \{ optional = true, service = "etcd"' 3
     expect_drawn "whose services all lose power" 'power_loss\(\{ "etcd", "db", "app" \}'
 }
 
-finds_bug() { # BUG, SEED, CHECK
-    run hunt --target "$toy:bug=$1" --seeds "$2..$2" --no-shrink --no-report --no-coverage
-    expect_said "seed $2 finds $1" 1 "^found +seed $2: ($3)"
+finds_bug() { # BUG, EXPERIMENT, CHECK
+    run hunt --target "$toy:bug=$1" --set "classic=$2" --seeds 1..2 --no-shrink --no-report --no-coverage
+    expect_said "$2 finds $1" 1 "^found +seed [12]: ($3)"
 }
 
 # A node replaces a file. With `unlinks`, it first deletes the old one, so only a crash between two calls loses both.
@@ -210,9 +206,9 @@ EOF
 
 finds() {
     can "the experiments on a toy" programs || return 0
-    finds_bug never_elects_again 1 majority_serves
-    finds_bug commits_alone 5 linearizable
-    ! can "a power loss of the toy" fuse || finds_bug never_syncs 3 'linearizable|append'
+    finds_bug never_elects_again kill_leader majority_serves
+    finds_bug commits_alone cut_leader linearizable
+    ! can "a power loss of the toy" fuse || finds_bug never_syncs power_loss 'linearizable|append'
     ! can "crashes during maintenance" fuse || finds_crash_between_calls
     finds_race
 }

@@ -34,10 +34,9 @@ fails_with changes 'a change that does not end' 's/timeout = 80/timeout = 8/' 't
 fails_with walk 'a change that does not end' 's/change.keep_running = .*/change.timeout = 0.001/' 'each change of a'
 fails_with catch_up 'a node that stays behind' 's/by = 0.05/by = 0.24/' 'catches up under load'
 
-run draw --seed 47
-expect_said "a plain hunt has focused runs" 0 'stable_leader'
-run draw --seed 47 --set focus=none
-expect_said "--set focus=none gives an ordinary run instead" 0 'nemesis = \{$'
+focused() { seq 60 120 | xargs -n 1 "$harrow" draw "$@" --seed | grep -c '^  settle = 60, min_ops' || true; }
+expect "a plain hunt has focused runs" between "$(focused)" 4 24
+expect_same "--set focus=none gives ordinary runs instead" "$(focused --set focus=none)" 0
 expect_refused "a kind that the protocol lacks is refused" 'have calm, competition, catch_up, large' \
     draw --target epaxos --set focus=transfers
 finish

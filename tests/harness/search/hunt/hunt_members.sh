@@ -8,15 +8,15 @@
 
 if [ "${1:-}" = draws ]; then
     draws() { for seed in $(seq "${count:-30}"); do "$harrow" draw --seed "$seed" "$@"; done; }
-    churning() { draws "$@" | grep -c '^    churn {' || true; }
+    churning() { draws "$@" | grep -Ec '^    churn \{|ends_run = .*voters = ' || true; }
     some=$(count=80 churning)
     expect "some of the drawn runs change their members, but not most" [ $((some > 0 && some < 40)) = 1 ]
     expect "none does for a protocol with fixed members" [ "$(churning --target epaxos)" = 0 ]
     expect "or with --set members=false" [ "$(churning --set members=false)" = 0 ]
     drawn=$(draws --set members=true)
-    expect "all do with --set members=true" [ "$(grep -c '^    churn {' <<<"$drawn")" = 30 ]
+    expect "all do with --set members=true" [ "$(grep -Ec '^    churn \{|ends_run = .*voters = ' <<<"$drawn")" = 30 ]
     seed=30
-    for part in 'keep_running = 1' 'at_once = 3' 'concurrent = 2' 'via = leader, force' 'when = "[^"]*configuration' \
+    for part in 'keep_running = 1' 'at_once = 3' 'concurrent = 2' 'on = "leader", fault = partition.isolate' 'when = "[^"]*configuration' \
         process.kill; do
         until grep -Eq "$part" <<<"$drawn" || [ $((seed += 1)) -gt 300 ]; do
             drawn+=$("$harrow" draw --seed $seed --set members=true)

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # The correct protocols pass the generated tests of overload and the shipped scenario, and each planted cause of a
-# collapse fails a test that a hunt reaches within 500 seeds.
+# collapse fails a test that a hunt reaches within 55 seeds.
 # Tier: ci raft epaxos
 # Tier: nightly includes-lower raft multipaxos paxos epaxos vr zab chain pbft
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 
 [ $# -gt 0 ] || set -- raft epaxos
-seeds=(30 127 224 321 418) # of the first 500, those that test overload
+seeds=({47..55}) # these take each test of overload once
 
 for target; do
     run hunt --target "$target" --set overload=any --seeds 1..9 --no-shrink --no-report
@@ -33,8 +33,8 @@ for target in paxos epaxos; do
     expect "the repeated payloads of $target are found" is_found $target $target/repeats-payloads
 done
 
-run run anything --target paxos --seed 612 --no-report
-expect_said "distant Paxos admits a surge that it can serve" 0 'latency +valid +p50 [0-9]{3} ms'
+run hunt --target paxos --set overload=far --seeds 1..6 --no-shrink --no-report
+expect_status "distant Paxos admits a surge that it can serve" 0
 
 for set in overload=none nodes=3; do
     run draw --seed "${seeds[0]}" --set $set

@@ -41,7 +41,7 @@ if [ "${1:-}" != hunts ]; then
     expect "a hunt takes as many nodes as the kinds need" draws 'nodes = 4,' --target ./parts.lua
     expect "it draws faults for a program, on the nodes that have it" \
         draws '\((4|\{ 4 \}), \{ program = "' --target ./parts.lua
-    expect "and for a kind" draws '\(\{ kind = "(meta|data)"' --target ./parts.lua
+    expect "and for a kind" draws ' \{ (count = "all", )?kind = "(meta|data)"' --target ./parts.lua
     expect "it draws them for a shipped target" \
         draws 'program = "sentinel"' --target redis-sentinel --set faults=program
     expect_refused "other targets have neither" "faults=program: .* have kill" \

@@ -10,7 +10,7 @@
 declare -A written_as=(
     [cut]='partition\.' [hold]='network\.clog' [loss]='network\.loss' [duplicate]='network\.duplicate'
     [reorder]='network\.reorder' [late]='network\.late' [late_by]='network\.late \{[^}]* by =' [delay]='network\.delay'
-    [corrupt]='network\.corrupt \{ p = 0\.02' [damage]='checksums = "broken"' [reset]='network\.reset'
+    [corrupt]='network\.corrupt \{.* p = 0\.02' [damage]='checksums = "broken"' [reset]='network\.reset'
     [rate]='network\.rate' [failed_starts]='process\.start_failure' [forever]='process\.destroy'
     [settings]='operator\.upgrade' [percent]='process\.slow' [offset]='clock\.skew' [drift_ppm]='clock\.drift'
     [sync_error]='disk\.error' [write_error]='write = 0\.' [stall]='disk\.stall' [capacity]='disk\.full'
@@ -21,7 +21,7 @@ declare -A written_as=(
     [http_fraction]='http_error.* p = ' [nxdomain]='"nxdomain"' [names]='dns\..* names = '
     [peers]='process\.twin' [clients_both]='clients = "both"'
     [how]='process\.lie' [field]='process\.lie' [client]='process\.lie' [receivers]='process\.lie'
-    [copies]='process\.lie'
+    [copies]='process\.lie' [force]='on = "leader", fault = partition' [idle]='process\.kill\([^)]* idle = '
 )
 
 draw_seeds() { # count, options...
@@ -58,7 +58,7 @@ printf '#!/bin/sh\n' >node.sh && chmod +x node.sh
     draw_seeds 60 --target etcd
     draw_seeds 90 --target etcd --set size=small
     draw_seeds 20 --target "$tree/docs/examples/billing/billing.lua"
-    draw_seeds 40 --target ./named.lua --set faults=http,connections,move,dns
+    draw_seeds 120 --target ./named.lua --set faults=http,connections,move,dns
     draw_seeds 40 --target ./sturdy.lua --set faults=program,damage,restore,truncate,wipe
     draw_seeds 3 --target ./node.sh --set workload=broadcast
 } >drawn.lua
@@ -77,7 +77,7 @@ expect "a lasting partial partition is drawn" grep -Eq 'one_way\("(there", "peer
 
 cat >offers.lua <<'END'
 local names = {}
-for i, setting in ipairs(varied_settings()) do names[i] = setting.name .. '"] = "' end
+for i, setting in ipairs(varied_settings()) do names[i] = setting.name .. ' = "' end
 for _, task in ipairs(upkeep_tasks()) do names[#names + 1] = 'upkeep("' .. task end
 return drawn("--[[\n" .. table.concat(names, "\n") .. "\n]] return { workload = register {} }")
 END

@@ -27,7 +27,7 @@ struct feature {
 #define TIMED_WORKLOAD "workload = (leases|lock|election|registry|jobs) "
 #define WALL_CLOCK "clock\\.(skew|jump|strobe)"
 #define POWER_LOSS "disk\\.power_loss"
-#define CHANGES "churn \\{"
+#define CHANGES "churn \\{|voters = "
 #define SNAPSHOTS "snapshot_entries = (4|8|20),"
 #define RECOVERY "throughput_recovers"
 #define LARGE_VALUES "value_bytes = "

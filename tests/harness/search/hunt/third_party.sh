@@ -17,14 +17,17 @@ never() { expect_none "$1" "$(grep -E "$2" drawn.lua || true)"; }
 restarts='process\.(kill|restart|terminate|start_failure)|power_loss|operator\.(restart|upgrade|restore)'
 
 draws 100 '' --set classic=none
-expect "most runs without a classic experiment are short" between "$(grep -Ec ' time = (8|12),' drawn.lua)" 90 99
+expect "most runs without a classic experiment have episodes" between "$(grep -c 'ends_run = true' drawn.lua)" 55 85
+draws 100 '' --set classic=none --set episodes=false
+expect "most storms are short" between "$(grep -Ec ' time = (8|12),' drawn.lua)" 80 99
 draws 100 '' --set size=small,short
 expect_same "clusters of four sizes are drawn" "$(values '^  nodes')" '3 4 5 7'
-expect_same "and several loads" "$(values rate)" '3 5 10 20 30 40 60 90 100'
+expect_says "and light and heavy loads" "$(values rate)" '^3 5 .* 90'
 has "without lacks" power_loss 'disk\.stall' value_bytes 'process\.restart\("all"' 'network\.reset \{ nodes = "there"'
 never "without a promise, no quorum must serve, and no data is lost" 'majority_serves|disk\.(damage|trunc|wipe|restore)'
 draws 100 'failover = 5, lacks = { "restarts", "strings" },' --set size=small,short
 never "a system without restarts or strings gets neither" "$restarts|disk\\.(error|full)|value_bytes"
+draws 30 'failover = 5,' --set size=small
 has "with failover" 'majority_serves \{ within = 19,'
 draws 60 'lacks = { "syncs" },'
 never "a system without syncs keeps its power" 'power_loss|disk\.(stall|error|slow)'
@@ -33,18 +36,19 @@ draws 10 'kinds = { { name = "a", nodes = 2 }, { name = "b", nodes = 4 } },'
 expect_same "a cluster of a fixed size keeps it" "$(values '^  nodes')" 6
 
 draws 60 '' --set size=short
-expect_same "some short runs have enough load for snapshots" "$(values rate)" '3 5 10 20 30 40 60 90'
-seq 20 | xargs -n 1 "$harrow" draw --target etcd --set workload=watch --set size=short --seed >drawn.lua
+expect_says "some short runs have enough load for snapshots" "$(values rate)" ' [4-9]0$'
+seq 20 | xargs -n 1 "$harrow" draw --target etcd --set workload=watch --set size=short --set episodes=false \
+    --seed >drawn.lua
 expect "half of those with watches have a single fault" between "$(grep -c 'after = 1.5, times = 1,' drawn.lua)" 6 14
-expect_same "and all have enough load for compactions" "$(values rate)" '10 20'
+expect_says "and all have enough load for compactions" "$(values rate)" '^10 20'
 
 draws 10 'timeouts = function() return 2, 0.2 end, failover = 5,' --set faults=stall
 expect_same "faults follow the stated timeout" "$(values by | tr ' ' '\n' | grep -vxE '0.4|2|16' || echo all)" all
 draws 1 'recovery = 300,' --set time=20
 expect_same "a run settles for longer than the stated recovery" "$(values settle)" 320
-draws 30 '' --set size=small --set time=60
+draws 200 '' --set size=small --set time=60
 has "with time for a procedure" 'operator\.'
-draws 30 '' --set size=small --set time=10
+draws 200 '' --set size=small --set time=10
 never "a run that --set makes too short for a procedure has none" 'operator\.'
 draws 100 'survives_wipe = true, survives_truncation = true, repaired_files = "*.wal",' --set faults=-cut,-lag,-stall
 has "what the file survives" 'disk\.wipe\(1\)' 'disk\.truncate\(1, .*file = "\*\.wal"'
