@@ -12,7 +12,7 @@ local classics = {}
 -- After `skip` other seeds, each `step`th seed has the next experiment, until `count` seeds have had one. Later seeds
 -- have one by chance, since CI starts at any seed. The runs of a bundled protocol are so cheap that its first seeds can
 -- go to the workloads. Those of an application go to its links.
-local THIRD_PARTY = { skip = 0, step = 2, count = 18, later = 0.1 }
+local THIRD_PARTY = { skip = 0, step = 2, count = 18, later = 0.07 }
 local BUNDLED = { skip = 30, step = 1, count = 16, later = 0.04 }
 local APPLICATION = { skip = 7, step = 3, count = 4, later = 0.09 }
 

@@ -6,7 +6,7 @@
 -- What can be chosen stands in tables. A row is a fault, a situation, a workload or a kind of run:
 --   name       for --set
 --   weight     how often it is chosen, relative to the others; by default 1
---   weight_if  { CONDITION = weight }: its weight if that condition holds
+--   weight_if  { CONDITION = weight }: its weight if that condition holds; at most one may hold
 --   needs      conditions that must hold: keys of d.conditions, or features that supports() knows
 --   uses       the faults that it has as parts; one that --set faults excludes is generated nowhere
 --   make       returns the row's part of the scenario, as data (data.lua)
@@ -145,8 +145,11 @@ function Draw:offered(rows, parameter, optional)
 end
 
 function Draw:weight(row)
-  local condition = row.weight_if and next(row.weight_if)
-  return condition and self:holds(condition) and row.weight_if[condition] or row.weight or 1
+  if not row.weight_if then return row.weight or 1 end
+  for condition, weight in pairs(row.weight_if) do
+    if self:holds(condition) then return weight end
+  end
+  return row.weight or 1
 end
 
 local function race(d, rows, weight_of)

@@ -10,6 +10,7 @@ local episodes = {}
 
 -- Times are in election timeouts.
 episodes.PATIENCE = 8
+local FEARED = 6 -- the factor for the weight of what the workload fears
 local SHORTEST_MILD = 0.5 -- a shorter loss or delay would hit hardly any message
 
 -- Returns a time between the limits, such that each power of ten is equally likely.
@@ -82,7 +83,7 @@ local function draw_strike(plan, situation, overlaps)
   end), plan.trigger_weight)
   local row = d:choose("fault", plan.faults, function(row)
     -- What a step has left on the disk matters only if the node goes no further.
-    local fits = trigger.is_on_disk and (row.crashes or row.name == "disk") and 8 or plan.fears[row.name] and 4 or 1
+    local fits = trigger.is_on_disk and (row.crashes or row.name == "disk") and 8 or plan.fears[row.name] and FEARED or 1
     return fits * plan.fault_weight(row)
   end)
 
@@ -103,7 +104,9 @@ local function draw_echo(x, strike)
 end
 
 local function draw_situation(plan, rows, is_idle)
-  local d, row = plan.d, plan.d:use(plan.d:choose("situation", rows, plan.situation_weight))
+  local d, row = plan.d, plan.d:use(plan.d:choose("situation", rows, function(row)
+    return (plan.fears[row.name] and FEARED or 1) * plan.situation_weight(row)
+  end))
   local episode, tasks = { situation = row.name, actor = row.actors and decide("actor", choose, row.actors) }, d:tasks()
   if row.away then
     local absence = d:choose("absence", absences_for(d, row))

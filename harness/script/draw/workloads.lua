@@ -6,7 +6,7 @@
 --   timed        its promise depends on time
 --   compacts     it needs a hundred operations or so before it has old revisions to compact and to ask for
 --   contends     its clients wait in line, so it needs many of them, and time for each to get its turn
---   fears        the faults that endanger its promise
+--   fears        the faults and situations that endanger its promise
 --   own          a target that has these operations can run it without `needs`, and without `txn`
 -- The steps of `txn` and the isolation level that a workload needs are in workloads/needs.lua.
 local core = ...
@@ -16,7 +16,7 @@ local pick, either, extend, calls = Draw.pick, Draw.either, Draw.extend, data.ca
 local workloads = {}
 
 -- Leases rely on time, and watches on a log without gaps.
-local stopped_time, gaps = { stall = true, pause = true, clock = true }, { absence = true }
+local stopped_time, gaps = { stall = true, pause = true, clock = true }, { absence = true, catch_up = true }
 
 local function compacting(...) return supports "txn:compact" and pick(...) or 0 end
 
@@ -25,8 +25,8 @@ local function compacting(...) return supports "txn:compact" and pick(...) or 0 
 local rows = {
   { name = "tests", weight = 16, needs = "tests", sequential = true,
     make = function(w) return calls.tests(w.is_sparse and { sparse = true, pause = 0 } or {}) end },
-  { name = "register", weight = 8, weight_if = { honest_bundled = 40 }, needs = "read write", simple = true,
-    sequential = true, closed_loop = true,
+  { name = "register", weight = 8, weight_if = { honest_bundled = 40, log_only = 16, product = 4 },
+    needs = "read write", simple = true, sequential = true, closed_loop = true,
     make = function(w) return calls.register(w:load { keys = w.keys, mix = w.mix, value_bytes = w.value_bytes }) end },
   { name = "append", weight_if = { honest_bundled = 8 }, needs = "read append", simple = true, sequential = true,
     closed_loop = true, make = function(w) return calls.append(w:load { keys = w.keys }) end },
@@ -55,16 +55,16 @@ local rows = {
   { name = "lock", needs = "order grant strings", timed = true, make = function(w)
     return calls.lock { clients = w.clients, keys = w.keys, ttl = pick(1, 5), hold = pick(0.1, 0.9) }
   end },
-  { name = "lock_service", needs = "third_party lock txn", timed = true, contends = true,
+  { name = "lock_service", weight = 2, needs = "third_party lock txn", timed = true, contends = true,
     make = function(w) return calls.lock { clients = w.clients, keys = 1, hold = 1.2, service = true } end },
   { name = "election", needs = "order grant strings", timed = true,
     make = function(w) return calls.election { clients = w.clients, ttl = pick(1, 2), reign = pick(0.2, 1) } end },
-  { name = "leases", weight = 2, weight_if = { third_party = 4 }, needs = "range grant", fears = stopped_time,
+  { name = "leases", weight = 2, weight_if = { third_party = 5 }, needs = "range grant", fears = stopped_time,
     timed = true, make = function(w)
       return calls.leases { clients = w.crowd, ttl = data.rounded(pick(2, 3) * w.timeout), pause = 0.5,
         renewals = either(40, 40, not w.single_fault and 3) }
     end },
-  { name = "watch", weight = 3, weight_if = { third_party = 6 }, needs = "revision", fears = gaps, compacts = true,
+  { name = "watch", weight = 3, weight_if = { third_party = 12 }, needs = "revision", fears = gaps, compacts = true,
     make = function(w)
       return calls.watch(w:load { watchers = w.clients // 2, compact = compacting(0, 0, 0.05, 0.2) })
     end },
@@ -73,7 +73,7 @@ local rows = {
   end },
   { name = "history", needs = "revision", compacts = true,
     make = function(w) return calls.history(w:load { compact = compacting(0.05, 0.2) }) end },
-  { name = "revisions", weight = 2, needs = "revision",
+  { name = "revisions", weight = 2, weight_if = { third_party = 3 }, needs = "revision",
     make = function(w) return calls.revisions(w:load { keys = pick(2, 4), compact = compacting(0, 0.05) }) end },
 }
 
@@ -132,6 +132,8 @@ function workloads.choose(d, offered, ordinal)
   local needs_simple = given "size" == "quiet" or given "quorum" == "true" or given "elections" == "true"
   local simple = needs_simple and Draw.where(offered, function(row) return row.simple end) or {}
   if simple[1] then offered = simple end
+  local is_product = not d.bundled and #Draw.where(offered, function(row) return not without_txn[row.name] end) > 0
+  d:assume { product = is_product, log_only = not (d.bundled or is_product) }
   return offered[ordinal] or d:choose("workload", offered)
 end
 

@@ -40,7 +40,7 @@ draws() {
         [ "$(sed -n '2p;4p;6p;8p' drawn.txt | grep -Eo 'workload = [a-z]+' | sort -u | wc -l)" -eq 4 ]
 
     draw_seeds 5001 5100 --target ./store.lua
-    expect "some later seeds have an experiment" between "$(count "$classic")" 4 20
+    expect "some later seeds have an experiment" between "$(count "$classic")" 2 14
 
     draw_seeds 1 32 --target ./store.lua --set faults=-kill,-power
     expect_never "an excluded fault is in no experiment" 'process\.kill|power_loss'
