@@ -29,10 +29,17 @@ local roles = {
   end,
 }
 
+-- Says that an episode has not tested what it describes.
+local function report_miss(scene, text, ...)
+  core.fallback(("episode %d " .. text):format(scene.number, ...), nil, scene.is_required and "omitted" or "note")
+end
+
 local function await_trigger(cluster, scene, strike, node)
   if not strike.when or strike.when == "done" then return node end
   local watched = strike.on == "anyone" and lib.everyone(cluster) or node
-  return cluster:await(strike.when, watched, MOMENT_WAIT * scene.patience) or node
+  local reached = cluster:await(strike.when, watched, MOMENT_WAIT * scene.patience)
+  if not reached then report_miss(scene, 'waited for "%s" in vain, and then struck anyway', strike.when) end
+  return reached or node
 end
 
 -- The strike begins `at` seconds after its trigger, which it awaits from `delay` seconds on.
@@ -77,6 +84,7 @@ end
 local function new_scene(cluster, episode, options, last_hit)
   local scene = setmetatable({ hit = {}, waiting = #episode.strikes, unfinished = #episode.strikes,
     patience = options.patience, voters = options.voters or { 1, math.huge } }, { __index = episode })
+  scene.is_required = not (options.optional or options.repeats)
   scene.away = args.draw("episodes: away", episode.away)
   scene.leader = not core.services() and lib.await_leader(cluster, core.hides_roles() and 0 or options.patience)
     or cluster:random_node()
@@ -98,7 +106,7 @@ local function prepare(cluster, scene)
     if tried[row] then row = situations.steady end
   end
   if row ~= scene.row then
-    core.fallback(('an episode had "%s" in place of "%s", which was impossible'):format(row.name, scene.row.name))
+    report_miss(scene, 'had "%s" in place of "%s", which was impossible', row.name, scene.row.name)
   end
   return row
 end
@@ -142,7 +150,7 @@ end
 --|   (neither actor nor partner), or `"anyone"`, which with a moment is the first node to reach it
 --| @option when string = the start of the situation -- a [moment](hunts.md#moments) of that node, such as
 --|   `"after rename"`; or `"done"` for the end of the situation. If the moment does not come within half of
---|   `patience`, the fault begins anyway
+--|   `patience`, the fault begins anyway, and the result says so
 --| @option at Range<seconds> = 0 -- the time from then until the fault begins. Without `when`, it can be negative
 --| @option lasts Range<seconds> = 1 -- how long the fault lasts
 local function read_strike(given)
@@ -169,7 +177,8 @@ end
 --| @option absence Fault = partition.one("there") -- how the situation takes a node away
 --| @option away Range<seconds> = 1 -- how long that node stays away
 --| @option candidacy string -- for `election`: the moment at which a follower counts as a candidate. Without it, harrow
---|   polls the roles, and may miss a short election. `"before sync"` suits most systems, since a vote must be stored
+--|   polls the roles, and may miss a short election. `"before sync"` suits a system that stores its votes. A
+--|   [log line](target-file.md#log-lines) of the candidate suits any
 --| @option task string -- the maintenance task of the situation `task`. Before any other situation, each node that is
 --|   not away runs it, for example to compact its log
 --| @option keep_running boolean = false -- a node that the situation removes stays up
@@ -221,8 +230,9 @@ local function read_options(given)
   for key, value in pairs(given) do
     if math.type(key) == "integer" then list[key] = read_episode(value) else named[key] = value end
   end
+  for number, episode in ipairs(list) do episode.number = number end
   local options = args.options_of("episodes", named, { after = 0, before = math.huge, patience = 10, rest = 0,
-    voters = none, repeats = false, ends_run = false })
+    voters = none, repeats = false, ends_run = false, optional = false })
   for _, key in ipairs { "after", "before", "patience" } do
     if type(options[key]) ~= "number" or options[key] < 0 then core.fail("episodes: " .. key .. " must be seconds") end
   end
@@ -248,11 +258,17 @@ end
 --| @option repeats boolean = false -- begin again after the last episode
 --| @option ends_run boolean = false -- end the main phase after the last episode, and after one without progress. No
 --|   later fault can then cure a stuck cluster before the [recovery](checks.md#recovery) judges it
+--| @option optional boolean = false -- the run needs only some of the episodes. Otherwise, it is unknown if it ends
+--|   before the last is complete. Without `repeats`, it is also unknown if a moment or a situation did not come
 --| @example episodes { after = 2, repeats = true,
 --|   { situation = "transfer", strikes = { { fault = process.kill("there"), at = { 0, 0.01 } } } } }
 local function episodes(given)
   local options, list = read_options(given)
   local function nemesis(cluster)
+    local function mark(number, is_done)
+      if not options.optional then core.step("episode " .. number, is_done, true) end
+    end
+    for number = 1, #list do mark(number, false) end
     sleep(math.max(0, options.after - now()))
     local count, is_well, last_hit = 0, true, nil
     while (count < #list or options.repeats) and (is_well or not options.ends_run) do
@@ -262,6 +278,7 @@ local function episodes(given)
       if now() > options.before then break end
       is_well, last_hit = run_episode(cluster, list[count % #list + 1], options, last_hit)
       count = count + 1
+      if count <= #list then mark(count, true) end
     end
     if options.ends_run then core.end_main_phase() else core.set_idle(false) end
   end

@@ -133,7 +133,7 @@ local ANY, FOLLOWER = { "leader", "follower", "same" }, { "follower", "follower"
 --|   called, or else one that has called it.
 --|
 --| If a membership change is impossible, because no slot is vacant or the voters would leave their range, harrow makes
---| the opposite change. Any other situation that the cluster cannot have becomes `steady`, and the result says so.
+--| the opposite change. Any other situation that the cluster cannot have becomes `steady`. The result says so.
 return {
   { name = "steady", weight = 6, needs = "one_cluster", actors = ANY },
   { name = "election", weight = 4, needs = "fails_over", away = { 0.03, 6 },

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The benchmark of hunts: which known bugs a plain hunt finds, and after how much CPU time. `harrow` must be in the PATH.
+# The benchmark of hunts: which known bugs a plain hunt finds, and after how much CPU time. It runs `harrow`.
 #
 #     docs/measure/hunts.sh DIR [NAME...]    builds in DIR; by default, all five, which takes about 80 CPU minutes
 set -euo pipefail

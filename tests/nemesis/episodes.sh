@@ -44,8 +44,16 @@ holds "a strike waits for its moment" "{ actor = 'leader', strikes = { $(pause '
     'between(f[2].started - f[1].started, 0.1, 1.4) and f[2].nodes[1] == h:leaders()[2].node'
 holds "an election begins with a candidate" "{ situation = 'election', strikes = { $(pause 'lasts = 0.1') } }" \
     'f[2].started > f[1].started + 0.1 and f[2].started < h:leaders()[2].started' 'network = { latency = 0.01 },'
-holds "but not for ever" "{ strikes = { $(pause 'when = "a leader handed over"') } }, { situation = 'transfer' }" \
+holds "but not for ever" "optional = true, { strikes = { $(pause 'when = "a leader handed over"') } },
+    { situation = 'transfer' }" \
     'near(f[1].started, 3.501) and near(f[1].ended, 4.501)'
+expect_json "and the result says so" 0 'check("faults").detail | contains("episode 1 waited for")'
+sed -i 's/optional = true,//' s.lua
+run run s.lua --seed 1 --no-report --json
+expect_json "such a run is unknown, unless its episodes are optional" 2 '.why | contains("episode 1 waited for")'
+sed -i 's/when = "a leader handed over"//; s/ return near.*/ return true end) } }/' s.lua
+run run s.lua --seed 1 --no-report --json --set time=2.5
+expect_json "and so is one that ends too early" 2 '.why | contains("ended before episode 1 was complete")'
 holds "an idle episode has no load, and the load returns without a burst" \
     "{ idle = true, strikes = { $(pause 'lasts = 2') } }, { strikes = { $(pause 'lasts = 1') } }" \
     'ops_between(h, f[1].started, f[1].ended) == 0 and ops_between(h, f[1].ended, f[2].ended) > 20
@@ -53,7 +61,8 @@ holds "an idle episode has no load, and the load returns without a burst" \
 expect_json "so no request counts as unsent" 0 \
     '.notes == [] and (check("load").detail | test("^[0-9]+ of [0-9]+ [a-z ]+$"))'
 holds "membership changes stay within the range of voters" \
-    "voters = { 3, 4 }, { situation = 'removal' }, { situation = 'join' }, { situation = 'replacement' }" \
+    "optional = true, voters = { 3, 4 }, { situation = 'removal' }, { situation = 'join' },
+    { situation = 'replacement' }" \
     '#f == 3' 'spares = 2,'
 expect_json "the opposite change takes the place of an impossible one" 0 \
     '[.changes[] | [(.add, .remove | length), .outcome]] == [[1, 0, "done"], [0, 1, "done"], [1, 1, "done"]]'
@@ -91,4 +100,5 @@ refused '{ strikes = { fault = process.kill() } }' 'must be a list'
 refused '{ strikes = { process.kill() } }' 'options need names'
 refused '{ strikes = { { fault = process.kill(), when = "done", at = -1 } } }' 'cannot come before'
 refused '{ strikes = { { fault = process.kill(), when = "after sync" } } }' 'steps of I/O'
+refused '{ strikes = { { fault = process.kill(), when = "after fsync" } } }' 'no moment "after fsync"'
 finish

@@ -211,6 +211,16 @@ static int hunt_listed(struct cli *c, struct source *source, const struct known_
     return hunt_system(c, &(struct known_system){.bugs = bugs}, o, row, e);
 }
 
+static void print_total(FILE *out, const json_t *rows) {
+    size_t listed = 0, found = 0;
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *bugs = json_object_get(json_array_get(rows, i), "bugs");
+        listed += json_array_size(bugs);
+        for (size_t k = 0; k < json_array_size(bugs); k++) found += json_true_at(json_array_get(bugs, k), "found");
+    }
+    fprintf(out, "in all: found %zu of %zu\n", found, listed);
+}
+
 int bench_listed_bugs(struct cli *c, const char *scenario, json_t *rows, struct error *e) {
     struct source source;
     struct known_bug *bugs = listed_bugs_read(c->given[OPTION_BUGS], e), shared[BUGS_MAX + 1] = {};
@@ -224,6 +234,7 @@ int bench_listed_bugs(struct cli *c, const char *scenario, json_t *rows, struct 
     if (count) failed = hunt_listed(c, &source, shared, nullptr, rows, e);
     for (const struct known_bug *bug = bugs; bug->name && !failed && !interrupt_count; bug++)
         if (bug->setting) failed = hunt_listed(c, &source, (struct known_bug[]){*bug, {}}, bug->setting, rows, e);
+    if (!failed && json_array_size(rows) > 1) print_total(cli_out(c), rows);
     scenario_source_free(&source);
 out:
     listed_bugs_free(bugs);

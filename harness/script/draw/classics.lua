@@ -157,7 +157,7 @@ end
 
 local function call_episodes(d, classic, x, options)
   local list = d:make("classic", classic, x)
-  return calls.episodes(data.merge({ rest = { x:T(1), x:T(2) }, patience = x:T(12) }, options, list))
+  return calls.episodes(data.merge({ rest = { x:T(1), x:T(2) }, patience = x:T(12), optional = true }, options, list))
 end
 
 function classics.nemesis(d, run)

@@ -43,7 +43,7 @@ local RANKS = {}
 for rank, key in ipairs(core.words("situation actor nodes spares twins time settle min_ops stable early_stop "
   .. "wait_for_ready preconnect settings cluster client network workload surge nemesis checks election_timeout "
   .. "heartbeat on when otherwise link fault at lasts from to between p by after before times min max duration "
-  .. "clients rate keys latency timeout read write within")) do
+  .. "clients rate keys latency timeout read write within ends_run patience rest")) do
   RANKS[key] = rank
 end
 RANKS.strikes = math.huge

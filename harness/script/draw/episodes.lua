@@ -61,11 +61,13 @@ end
 function episodes.can_strike(row) return row.make and not row.is_episode and row.name ~= "moment" end
 
 -- Returns the tables of one run, each with its weights, and what else its episodes share.
-function episodes.new_plan(d, x, faults, moments, fears)
+function episodes.new_plan(d, x, faults, moments, fears, has_changes)
+  d:assume { changes = d:holds "membership" }
   local offered = where(d:offered(situations, "situations"), function(row)
+    if row.starts == "members" and not has_changes then return false end
     return (not row.uses or d:wants(row.uses)) and not (row.away and #absences_for(d, row) == 0)
   end)
-  Draw.refuse_if(#offered == 0, ("situations=%s needs other faults"):format(given "situations"))
+  Draw.refuse_if(#offered == 0, ("situations=%s needs other faults, or members=true"):format(given "situations"))
   if d:holds "maintains" then faults = { task, table.unpack(faults) } end
   local usable = where(triggers, function(row) return d:holds(row.needs) end)
   return { d = d, x = x, moments = moments, fears = fears or {}, faults = faults, situations = offered,
@@ -83,7 +85,8 @@ local function draw_strike(plan, situation, overlaps)
   end), plan.trigger_weight)
   local row = d:choose("fault", plan.faults, function(row)
     -- What a step has left on the disk matters only if the node goes no further.
-    local fits = trigger.is_on_disk and (row.crashes or row.name == "disk") and 8 or plan.fears[row.name] and FEARED or 1
+    local fits = trigger.is_on_disk and (row.crashes or row.name == "disk") and 8
+      or plan.fears[row.name] and FEARED or 1
     return fits * plan.fault_weight(row)
   end)
 
@@ -115,7 +118,9 @@ local function draw_situation(plan, rows, is_idle)
   end
   if row.name == "election" and d:holds "io_steps fuse syncs durable" then episode.candidacy = "before sync" end
   -- After a compaction, a node that lacks entries needs a snapshot.
-  if tasks[1] and (row.name == "task" or odds("compacts", is_idle and 0.6 or 0.25)) then episode.task = decide("task", choose, tasks) end
+  if tasks[1] and (row.name == "task" or odds("compacts", is_idle and 0.6 or 0.25)) then
+    episode.task = decide("task", choose, tasks)
+  end
   if row.starts == "members" then episode.keep_running = odds("keep running", 0.5) or nil end
   return episode, row
 end
@@ -144,7 +149,7 @@ function episodes.draw(plan, count, options)
     options[i] = decide("episode " .. i, draw_episode, plan, i == 1 and changes[1] and changes or plan.situations,
       i == count)
   end
-  options.patience = plan.x:T(episodes.PATIENCE)
+  options.patience, options.optional = plan.x:T(episodes.PATIENCE), true
   return data.calls().episodes(options)
 end
 

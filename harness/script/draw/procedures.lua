@@ -57,7 +57,7 @@ function procedures.draw(d, run, severe)
 
   local strike = { on = "anyone", when = "done", fault = d:make("after", d:choose("fault after", severe), x),
     at = { 0, x:T(0.2) }, lasts = { x:T(0.1), x:T(2) } }
-  return calls.episodes { patience = x:T(1), { situation = procedure, strikes = { strike } } }
+  return calls.episodes { patience = x:T(1), optional = true, { situation = procedure, strikes = { strike } } }
 end
 
 return procedures

@@ -40,10 +40,10 @@ end
 
 -- `options` are those of episodes {}.
 local function draw_episodes(d, run, rows, options)
-  d:assume { changes = run.voters ~= nil }
   local moments = run.voters and { table.unpack(run.parts.change_moments) } or {}
   table.move(run.parts.moments, 1, #run.parts.moments, #moments + 1, moments)
-  local tables = episodes.new_plan(d, run.aims.strike, where(rows, episodes.can_strike), moments, run.workload.fears)
+  local tables = episodes.new_plan(d, run.aims.strike, where(rows, episodes.can_strike), moments, run.workload.fears,
+    run.voters ~= nil)
   -- Only replicas that report how far they are show anything without load.
   tables.may_idle = options.ends_run and run.workload.simple and (d.bundled or supports "status")
   options.after, options.voters = data.rounded(run.times.calm), run.voters

@@ -378,7 +378,8 @@ local function draw_request(d, faults, everyone, weight_of)
 end
 
 local function draw_episodes(d, faults, everyone, calm)
-  local options, weight_of = { after = calm, rest = { 0.2, 1 }, patience = 3, repeats = true }, d:swarm("fault", faults)
+  local options = { after = calm, rest = { 0.2, 1 }, patience = 3, repeats = true, optional = true }
+  local weight_of = d:swarm("fault", faults)
   for i = 1, EPISODES do options[i] = decide("episode " .. i, draw_request, d, faults, everyone, weight_of) end
   return { calls.episodes(options) }
 end

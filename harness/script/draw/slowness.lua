@@ -52,7 +52,8 @@ end
 
 local function short_faults(until_timeouts)
   local options = { after = seconds(CALM + 2), before = seconds(until_timeouts), rest = { 0, seconds(2) },
-    patience = 0 }
+    patience = 0,
+    optional = true }
   for i = 1, 8 do
     local fault = pick(process.kill("leader"), process.kill("all"), process.pause("leader"),
       data.calls("partition").halves(), network.loss { p = 0.3 })

@@ -53,7 +53,8 @@ end
 
 function Storm:repeat_episodes(list, schedule, after)
   self[#self + 1] = calls.episodes(merge({ after = rounded(after or self.run.times.calm), before = schedule.before,
-    rest = { schedule.min, schedule.max }, repeats = not schedule.times, patience = self.x:T(2) }, list))
+    rest = { schedule.min, schedule.max }, repeats = not schedule.times, patience = self.x:T(2),
+    optional = true }, list))
 end
 
 local function severity(row) return row.mild and 1 or row.crashes and 3 or 2 end

@@ -49,7 +49,11 @@ static int add_declaration(lua_State *L, struct declaration more) {
 }
 
 uint32_t needs_of_moment(const char *moment) {
-    return io_step_parse(moment, &(struct io_step){}) ? FAULT_IO_STEPS : FAULT_MOMENTS;
+    if (io_step_parse(moment, &(struct io_step){})) return FAULT_IO_STEPS;
+    /* This may be a misspelt step. If the target has no such moment, the world's error names it and the steps. */
+    bool is_like_step =
+        strncmp(moment, "before ", strlen("before ")) == 0 || strncmp(moment, "after ", strlen("after ")) == 0;
+    return is_like_step ? 0 : FAULT_MOMENTS;
 }
 
 static uint32_t needs_of_field(const char *name, const char *text) {

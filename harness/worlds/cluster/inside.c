@@ -685,8 +685,8 @@ int inside_wake_at_moment(struct world *w, const char *moment, uint32_t nodes, u
                          "%s has no moment \"%s\" in its field `logs`; `harrow moments %s` lists them, and `harrow "
                          "help io-steps` the steps of I/O",
                          name, moment, name);
-    inside_read(c); /* earlier lines must not wake this nemesis */
-    history_moment(h, moment, 0);
+    inside_read(c);                             /* earlier lines must not wake this nemesis */
+    if (!is_step) history_moment(h, moment, 0); /* a step that never comes is no gap in a hunt's coverage */
     struct moment_waiter waiter = {history_text(h, history_intern(h, moment)), nodes, tag};
     if (is_step) return io_steps_await(c, waiter, e);
     ARRAY_ROOM(in->waiters.list, in->waiters.count, in->waiters.capacity);

@@ -35,6 +35,7 @@ printf 'id\tfailure\tsetting\nharmless\t.\tword=ok\nharmful\t.\tword=BUG\n' >bug
 bench --target ./dies.lua --json
 expect_json "a bug with a setting has its own hunt, which ends at the first find" 0 \
     '[.figures.systems[] | [.bugs[0].found, .seeds_run]] == [[false, 2], [true, 1]]'
+expect_says "and the last line adds them up" "$err" '^in all: found 1 of 2'
 run bench hunt s.lua --bugs bugs.tsv --target ./dies.lua --for 0.001 -j 1 --json
 expect_json "--for limits the CPU time" 0 '.figures.systems[0].seeds_run == 1'
 finish

@@ -106,6 +106,16 @@ static void update_row(struct node_state *row, const struct node_state *x) {
         memcpy((char *)row + number_offsets[field], (const char *)&old + number_offsets[field], sizeof row->term);
         row->given |= 1u << field;
     }
+
+    /* A vote belongs to its term. */
+    if (!(x->given & (STATE_BIT(TERM) | STATE_BIT(VOTE)))) {
+        row->vote = old.vote;
+        row->given |= old.given & STATE_BIT(VOTE);
+    }
+    if (!(x->given & (STATE_BIT(DURABLE_TERM) | STATE_BIT(DURABLE_VOTE)))) {
+        row->durable_vote = old.durable_vote;
+        row->given |= old.given & STATE_BIT(DURABLE_VOTE);
+    }
 }
 
 /* Returns when the violation became certain, or UINT64_MAX if the result does not say. */

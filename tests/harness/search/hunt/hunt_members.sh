@@ -16,8 +16,8 @@ if [ "${1:-}" = draws ]; then
     drawn=$(draws --set members=true)
     expect "all do with --set members=true" [ "$(grep -Ec '^    churn \{|ends_run = .*voters = ' <<<"$drawn")" = 30 ]
     seed=30
-    for part in 'keep_running = 1' 'at_once = 3' 'concurrent = 2' 'on = "leader", fault = partition.isolate' 'when = "[^"]*configuration' \
-        process.kill; do
+    for part in 'keep_running = 1' 'at_once = 3' 'concurrent = 2' 'on = "leader", fault = partition.isolate' \
+        'when = "[^"]*configuration' process.kill; do
         until grep -Eq "$part" <<<"$drawn" || [ $((seed += 1)) -gt 300 ]; do
             drawn+=$("$harrow" draw --seed $seed --set members=true)
         done
