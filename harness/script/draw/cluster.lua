@@ -37,7 +37,7 @@ local function bundled_nodes(d)
     and not (given "quorum" or given "procedure" or given "members" or given "elections" or d:selection "situations")
   if is_free and odds("tiny", 0.04) then return random(2) end
   return d.stated.byzantine and pick(4, 4, 4, 4, 4, 4, 4, 4, 4, 5, 7) or d.bundled_process and pick(3, 3, 3, 3, 3, 5)
-    or pick(3, 3, 3, 3, 5, 5, 5, 5, 4, 7)
+    or pick(3, 3, 3, 3, 3, 3, 5, 5, 5, 4, 7)
 end
 
 -- `timeout` is the election timeout.
@@ -115,7 +115,7 @@ function clusters.plan_changes(d, run)
     and not (run.size.dense and run.times.is_early) -- harrow changes nothing before the first nodes have all joined
   -- Changes double the cost of a short run. Their bugs are in the log, which the simple workloads test as well as any.
   local fraction = run.size.dense and not run.workload.simple and 0.02 or run.theme == "episodes" and 0.4
-    or d.bundled and 0.17 or 0.3
+    or d.bundled and 0.22 or 0.3
   given "min_voters" -- every seed accepts it, although only some have changes
   if not param("members", run.wants_members or fits and odds("members", fraction)) then return end
 

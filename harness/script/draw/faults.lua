@@ -198,14 +198,14 @@ local rows = {
     make = function() return all_of(disk.read_error("there", { read = pick(0.3, 0.7) }), restart "there") end },
   { name = "transfer", weight = 2, weight_if = { leased = 5 }, needs = "links transfer", is_episode = true,
     make = function() return { situation = "transfer", look = false } end },
-  -- A follower misses the leader's last messages. Then the leader is lost, and a follower restarts.
+  -- A follower misses the leader's last messages. Then the leader is lost, and another follower restarts.
   { name = "cascade", weight_if = { leased = 3 }, needs = "links bundled", uses = "cut kill", may_crash = true,
     is_episode = true, make = function(x)
       local wait, rest = x:T(uniform(0.5, 1.5)), x:T(1, 3)
       return { actor = "leader", strikes = {
         { fault = partition.one_way("there", "peers"), lasts = wait + rest },
         { fault = partition.isolate("there"), at = wait, lasts = rest },
-        { on = pick("partner", "bystander"), fault = crash(x.d)("there"), at = wait, lasts = 0.01 } } }
+        { on = "bystander", fault = crash(x.d)("there"), at = wait, lasts = 0.01 } } }
     end },
   { name = "moment", weight = 6, needs = "moments links", waits = true, may_crash = true, make = function(x)
     local d, kill = x.d, x.d:may_use "kill"

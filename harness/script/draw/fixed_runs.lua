@@ -50,7 +50,7 @@ local function choose_row(d)
   end
   if core.has_sets() or core.seed() < FIRST_SEED then return nil end
   local stresses = d:offered(overload, "overload")
-  return stresses[core.seed() - FIRST_SEED + 1] or Draw.odds("overload", 0.015) and d:choose("kind", stresses)
+  return stresses[core.seed() - FIRST_SEED + 1] or Draw.odds("overload", 0.02) and d:choose("kind", stresses)
     or Draw.odds("focus", 0.18) and d:choose("kind", d:offered(focused, "focus"))
 end
 

@@ -70,7 +70,7 @@ end
 --| With `--set overload=cpus,links`, every [generated scenario](hunts.md#overload) is one of these tests of
 --| overload. `none` turns them off.
 --|
---| By default, a bundled protocol has each kind once from seed 47 on, and then one of them in 1.5 % of its seeds:
+--| By default, a bundled protocol has each kind once from seed 47 on, and then one of them in 2 % of its seeds:
 --|
 --| - `cpus`: a [surge](workloads.md#a-load-that-changes) on slow CPUs, with clients that retry many times. The check is
 --|   [`throughput_recovers`](checks.md#throughput_recovers) within 15 s.

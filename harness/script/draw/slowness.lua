@@ -22,7 +22,7 @@ local function seconds(timeouts) return rounded(timeouts * ELECTION_TIMEOUT) end
 -- ones.
 local function slow_steps(step, fault)
   return { fault = fault, try_timeout = step * pick(1.5, 1.5, 1.5, 3, 20), timeout = 60 * step, rate = 1 / (3 * step),
-    clients = 100, value_bytes = pick(0, 0, 1000), reads = pick(0, 1, 9), surge = pick(2, 4, 15) }
+    clients = 100, value_bytes = pick(0, 0, 1000), reads = pick(0, 0, 1, 9), surge = pick(2, 4, 15) }
 end
 
 local function delayed_links()
@@ -32,7 +32,7 @@ end
 
 -- An election takes two syncs in a row. With the slowest disks, a store can only keep the leader that it has.
 local function slow_disks()
-  local step = ELECTION_TIMEOUT / pick(1.25, 4, 6)
+  local step = ELECTION_TIMEOUT / pick(1.25, 1.25, 4, 6)
   local condition = slow_steps(step, data.calls("disk").slow("all", { by = rounded(step) }))
   condition.forbids_elections = step > ELECTION_TIMEOUT / 4
   return condition
@@ -81,9 +81,10 @@ local function fields_for(c)
       to = seconds(window_end) } } }
 end
 
-local function row(name, condition, needs)
-  return { name = name, needs = needs, make = function() return fields_for(condition()) end }
+-- These vary more than the rows of overload.lua, so they get most of the later seeds.
+local function row(name, weight, condition, needs)
+  return { name = name, weight = weight, needs = needs, make = function() return fields_for(condition()) end }
 end
 
-return { row("delayed", delayed_links), row("disks", slow_disks, "durable"), row("narrow", narrow_links),
-  row("replies", narrow_replies) }
+return { row("delayed", 4, delayed_links), row("disks", 12, slow_disks, "durable"), row("narrow", 8, narrow_links),
+  row("replies", 2, narrow_replies) }

@@ -98,7 +98,7 @@ local function times_of_episodes(d, run)
   local timeout = run.cluster.timeout
   -- The bugs of other workloads depend more on their own settings, of which each run has one set.
   local count = Draw.decide("episodes", choose,
-    d.bundled and { 4, 8, 12 } or run.workload.simple and { 3, 5, 8, 12 } or { 2, 3, 4 })
+    d.bundled and { 3, 5, 8 } or run.workload.simple and { 3, 5, 8, 12 } or { 2, 3, 4 })
   run.load.time = 5 * count * timeout
   param("wait_for_ready", true)
   return { episodes = count, calm = run.workload.simple and timeout or 2 * timeout + 1, faulty = 16 * timeout,
