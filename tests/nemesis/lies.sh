@@ -57,7 +57,7 @@ refuses 'message = "vote"' 'pbft has no message "vote"; it has .*"prepare"'
 refuses 'message = "prepare", how = "empty"' 'no field "payload"'
 refuses 'how = "withheld", client = 9' 'a number from 1 to'
 
-run hunt --target pbft --set liars=1 --seeds 52..53 -j 1 --no-shrink --no-report
+run hunt --target pbft --set liars=1 --set nodes=2 --seeds 1..2 -j 1 --no-shrink --no-report
 expect "a liar fits into a cluster of one or two nodes" [ "$status" != 254 ]
 cat >storm.lua <<'END'
 return { nodes = 3, time = 5, min_ops = 1, workload = register { rate = 100, keys = 100 },

@@ -139,7 +139,8 @@ echo 'return { nodes = 3, time = 3, settle = 20, min_ops = 1, checks = { availab
 run run s.lua --target ./store.lua --seed 1 --no-report
 expect_said "a recovery that only the scenario allows is named" 0 \
     "recovers +valid .*exceeds the target file's .recovery. of 1 s, but the scenario allows 20 s"
-run draw --target ./store.lua --seed 2
-expect_says "a hunt allows the file's time and the length of the run" "$out" \
-    'time = 8, settle = 9,|time = 12, settle = 13,'
+run draw --target ./store.lua --set episodes=false --set time=8
+expect_says "a hunt allows the file's time and the length of a storm" "$out" 'time = 8, settle = 9,'
+run draw --target ./store.lua --set episodes=true
+expect_says "or that of the longest strike" "$out" 'settle = 17,'
 finish

@@ -48,8 +48,9 @@ expect_same "tiny limits change no other choice of a seed" "$(drawn false)" "$(d
 # The limits that hunts draw are low enough for their runs.
 while read -r workload limits; do
     reached=
-    for seed in $(seq 32 41) $(seq 73 82); do
-        run run anything --seed "$seed" --set "workload=$workload" --set size=small --no-report --json
+    for seed in {1..60}; do
+        run run anything --seed "$seed" --set "workload=$workload" --set size=small --set tiny_store=true \
+            --no-report --json
         reached+=$(grep 'has reached' <<<"$out" || true)
         missing=$(for limit in $limits; do says "$reached" "store_$limit " || echo "$limit"; done)
         [ -n "$missing" ] || break

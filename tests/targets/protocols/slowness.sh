@@ -73,7 +73,7 @@ return { nodes = 5, time = 60, settle = 30, min_ops = 1, network = { latency = 0
   checks = { linearizable(), success { at_least = 0.95, from = 45, to = 55 } } }
 END
 holds "chain commits the backlog of a surge on narrow links" backlog.lua --target chain
-run run anything --target multipaxos --set overload=narrow --seed 26 --no-report
+run hunt --target multipaxos --set overload=narrow --seeds 1..30 --no-shrink --no-report
 expect_status "a new leader of multipaxos outlasts the sending of its backlog" 0
 
 [ "${1:-}" = all ] || finish

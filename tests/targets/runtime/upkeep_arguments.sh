@@ -94,10 +94,10 @@ expect_says "and so does its replay" "$out$err" 'same'
 
 draw_tasks() { # THE ONLY TASK
     echo "local target = require 'store' target.upkeep = { $1 = target.upkeep.$1 } return target" >one.lua
-    run draw --target ./one.lua --seed 10
+    run draw --target ./one.lua --set situations=task
 }
 draw_tasks split
-expect_says "hunts draw a task with arguments" "$out" 'upkeep\("split"'
+expect_says "hunts draw a task with arguments" "$out" 'task = "split"'
 draw_tasks echo
-expect "but none with an empty list of them" [ "$status${out/upkeep(/}" = "0$out" ]
+expect_said "but none with an empty list of them" 254 'situations=task: this target and cluster have steady'
 finish
