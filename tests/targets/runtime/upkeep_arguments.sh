@@ -94,10 +94,10 @@ expect_says "and so does its replay" "$out$err" 'same'
 
 draw_tasks() { # THE ONLY TASK
     echo "local target = require 'store' target.upkeep = { $1 = target.upkeep.$1 } return target" >one.lua
-    run draw --target ./one.lua --set situations=task
+    seq 20 | xargs -n 1 "$harrow" draw --target ./one.lua --set episodes=true --seed >drawn.lua
 }
 draw_tasks split
-expect_says "hunts draw a task with arguments" "$out" 'task = "split"'
+expect "hunts draw a task with arguments" grep -q 'task = "split"' drawn.lua
 draw_tasks echo
-expect_said "but none with an empty list of them" 254 'situations=task: this target and cluster have steady'
+expect_none "but none with an empty list of them" "$(grep '"echo"' drawn.lua || true)"
 finish
