@@ -27,8 +27,8 @@ fi
 
 run bench hunt --target "./store.lua:bin=$PWD/server" --bugs "$here/servers/defects.tsv" --seeds 1..60 --json
 sed 's/^/# /' err.txt
-expect_json "60 seeds find at least 14 of the 20 defects" 0 \
-    '[.figures.systems[].bugs[] | select(.found)] | length >= 14'
+expect_json "60 seeds find at least 17 of the 20 defects" 0 \
+    '[.figures.systems[].bugs[] | select(.found)] | length >= 17'
 hunt none --seeds 1..300 -k
 expect_status "no run of the correct store is invalid" 0
 expect "and at most 4 % are unknown or have an idle fault" [ "$(missed_seeds)" -le 12 ]
