@@ -8,7 +8,7 @@ local function status(cluster, node)
   local s = { role = node.id == 1 and "leader" or "follower", leader = 1, term = 7, commit = 500 }
   if has(cluster, "busy") then s.commit = 500 + math.floor(10 * math.min(age, 20)) end
   if has(cluster, "lags") and node.id == 3 and age < 16 then s.commit = math.min(s.commit, 510) end
-  if has(cluster, "stuck") and age > 2 and (node.id < 3 or age > 17.5) then s.commit = 501 end
+  if has(cluster, "stuck") and age > 2 and (node.id < 3 or age > 18.5) then s.commit = 501 end
   s.applied = s.commit
 
   if has(cluster, "commit") and age > 1 and age < 1.5 then s.commit, s.applied = 10, nil end

@@ -82,7 +82,7 @@ try none s.lua --set wait_for_ready=false
 expect_status "which a correct system survives" 0
 try wedges s.lua
 expect_json "a cluster that a fault wedges before its first answer does not recover" 1 \
-    '.cause_id == "recovers/cluster-unavailable: read"'
+    '.cause_id == "recovers/cluster-unavailable: read: wedged"'
 run replay last
 expect_said "and replays" 1 'the same as in the stored run'
 run check last
@@ -105,15 +105,17 @@ sed 's/^  ready = function(cluster, node)/& for _ = 1, 6 do if select(2, tcp.con
 run run quiet.lua --target ./chatty.lua --set latency=0.125 --seed 1 --no-report
 expect_status "on a slow network, ready() has time for several round trips" 0
 
-draws() { for seed in $(seq 40); do "$harrow" draw --target "$1" --seed "$seed"; done; }
+draws() { for seed in $(seq 40); do "$harrow" draw --target "$1" --seed "$seed" "${@:2}"; done; }
+storms() { draws "$1" --set classic=none --set episodes=false; }
 draws ./clockwork.lua >draws.txt
 expect_same "hunts keep to the sizes" "3 5" "$(sed -nE 's/^  nodes = ([0-9]+).*/\1/p' draws.txt | sort -u | xargs)"
-expect "and disturb some starts" between "$(grep -c 'wait_for_ready = false' draws.txt)" 8 24
+expect "storms disturb some starts" between "$(storms ./clockwork.lua | grep -c 'wait_for_ready = false')" 8 24
 sed 's/lacks = {/& "early_faults",/' clockwork.lua >careful.lua
-expect_same "unless the file says no" 0 "$(draws ./careful.lua | grep -c wait_for_ready)"
+expect_same "unless the file says no" 0 "$(storms ./careful.lua | grep -c wait_for_ready)"
 sed '/^  status = status/d; s/rules = "raft", failover = 5,//' clockwork.lua >mute.lua
+# An episode does not wait for its actor, but takes any node.
 expect_none "short runs do not wait for a leader that the file cannot name" \
-    "$(draws ./mute.lua | awk '/time = / {short = /time = 8,/} short && /"leader"/')"
+    "$(storms ./mute.lua | awk '/time = / {short = /time = 8,/} short && /"leader"/ && !/actor = /')"
 expect_refused "another size is refused" 'can have 3 or 5 nodes, not 4; try --set nodes=3' \
     run quiet.lua --target ./clockwork.lua --set nodes=4
 
