@@ -21,7 +21,8 @@ declare -A written_as=(
     [http_fraction]='http_error.* p = ' [nxdomain]='"nxdomain"' [names]='dns\..* names = '
     [peers]='process\.twin' [clients_both]='clients = "both"'
     [how]='process\.lie' [field]='process\.lie' [client]='process\.lie' [receivers]='process\.lie'
-    [copies]='process\.lie' [force]='on = "leader", fault = partition' [idle]='process\.kill\([^)]* idle = '
+    [copies]='process\.lie' [force]='on = "leader", fault = partition' [via]='on = "leader", fault = partition'
+    [idle]='process\.kill\([^)]* idle = '
 )
 
 draw_seeds() { # count, options...
@@ -57,6 +58,7 @@ printf '#!/bin/sh\n' >node.sh && chmod +x node.sh
     draw_seeds 10 --target pbft
     draw_seeds 60 --target etcd
     draw_seeds 90 --target etcd --set size=small
+    draw_seeds 1 --target etcd --set procedure=upgrade
     draw_seeds 20 --target "$tree/docs/examples/billing/billing.lua"
     draw_seeds 120 --target ./named.lua --set faults=http,connections,move,dns
     draw_seeds 40 --target ./sturdy.lua --set faults=program,damage,restore,truncate,wipe
