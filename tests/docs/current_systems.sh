@@ -111,7 +111,7 @@ is_bug_of_ratis() {
     *lost-write* | *node-stuck* | *node-not-ready*) [[ $faults == *"power loss"* ]] ;;
     *no-leader*) grep -q 'Failed requestVote.*current state is STARTING' "store/$failed"/*/log ;;
     *failed-restart*) [[ $faults == *"power loss"* || $faults == *"disk full"* ]] ;;
-    *not-caught-up*) grep -qF 'Difference between entry index' "store/$failed"/*/log ;;
+    *logged-failure*'Difference between entry index'*) true ;;
     *AssertionError*) grep -qF 'lastWrittenIndex ==' "store/$failed"/*/log ;;
     *) false ;;
     esac
@@ -134,9 +134,9 @@ for scenario in "$tree/docs/bugs/$name"-*/scenario.lua; do
     settings=$(sed -n '1s/.*\.lua\(:[^ ]*\).*/\1/p' "$scenario")
     for seed in {1..12}; do # one bug can have several causes, and a hunt ends at the first
         run hunt "$scenario" --target "./$name.lua$settings" --seeds "$seed..$seed" --no-shrink --no-report --json
-        [[ $out != *"\"$cause\""* ]] || break
+        [[ $out != *"\"$cause"* ]] || break
     done
-    expect "the regression test of $(basename "${scenario%/*}") fails with its cause" grep -qF "\"$cause\"" <<<"$out"
+    expect "the regression test of $(basename "${scenario%/*}") fails with its cause" grep -qF "\"$cause" <<<"$out"
 done
 capture bash -c "${commands[2]}"
 sed 's/^/# /' out.txt

@@ -3,8 +3,9 @@
 local function large_write() return { f = "write", key = "x", value = ("v"):rep(500) .. random(1000000) } end
 return {
   regression = {
-    cause = "recovers/not-caught-up",
-    check = "recovers", failed = 2, tried = 3, seeds = 7,
+    cause = "logs/logged-failure: java lang IllegalStateException Difference between entry index and RaftLog s latest "
+      .. "snapshot index is greater than and in between log entries are not present entry term",
+    check = "logs", failed = 4, tried = 4, seeds = 7,
   },
   nodes = 3, time = 4, settle = 8, min_ops = 1, disk_faults = true,
   cluster = { processors = 1 },

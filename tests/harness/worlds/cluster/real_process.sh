@@ -20,7 +20,8 @@ check_draw() {
     done
     expect_none "but not folder_sync" "$(grep folder_sync drawn.lua)"
     expect_none "and nothing that needs the simulator of the protocols" \
-        "$(grep -E '\b(when|message|stable|costs|log_entries) =' drawn.lua)"
+        "$(sed -E 's/when = "(done|(before|after) (sync|rename|unlink|send)[ 0-9]*)"//' drawn.lua |
+            grep -E '\b(when|message|stable|costs|log_entries) =')"
 }
 
 check_runs() {
