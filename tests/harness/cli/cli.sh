@@ -72,7 +72,9 @@ run runs
 expect_says "runs lists what ran" "$out" "^$first_run +valid +raft +7 "
 run runs --json
 expect_json "also as JSON" 0 "any(.[]; .run == \"$first_run\" and .verdict == \"valid\" and .seed == 7)"
-run show "${first_run:0:$((${#first_run} - 2))}" --verbose
+cp calm.lua unique.lua # two runs of one scenario in one second can share all but the last digit
+run run unique.lua --seed 7 --no-report
+run show unique-2 --verbose
 expect_status "a run is found by the start of its id" 0
 expect_says "show prints the checks" "$out" '^ +linearizable +valid'
 expect_says "show prints latencies" "$out" '^write +[0-9]+'

@@ -18,9 +18,9 @@ hunt() { # DEFECT OPTION...
 }
 
 if [ "${1:-first}" = first ]; then
-    for case in ack-before-sync=power_loss deposed-says-retry=cut_leader; do
-        hunt "${case%=*}" --seeds 1..20 --set "classic=${case#*=}"
-        expect_status "a hunt finds ${case%=*}" 1
+    for defect in ack-before-sync deposed-says-retry; do
+        hunt "$defect" --seeds 1..60
+        expect_status "a hunt finds $defect" 1
     done
     finish
 fi
