@@ -130,13 +130,13 @@ else
 fi
 for scenario in "$tree/docs/bugs/$name"-*/scenario.lua; do
     [ -f "$scenario" ] || continue
-    cause=$(sed -n 's/.*\bcause = "\([^"]*\)".*/\1/p' "$scenario")
+    cause=$(sed -z 's/"\n *\.\. "//g' "$scenario" | sed -n 's/.*\bcause = "\([^"]*\)".*/\1/p') # it may span lines
     settings=$(sed -n '1s/.*\.lua\(:[^ ]*\).*/\1/p' "$scenario")
     for seed in {1..12}; do # one bug can have several causes, and a hunt ends at the first
         run hunt "$scenario" --target "./$name.lua$settings" --seeds "$seed..$seed" --no-shrink --no-report --json
-        [[ $out != *"\"$cause"* ]] || break
+        [[ $out != *"\"$cause\""* ]] || break
     done
-    expect "the regression test of $(basename "${scenario%/*}") fails with its cause" grep -qF "\"$cause" <<<"$out"
+    expect "the regression test of $(basename "${scenario%/*}") fails with its cause" grep -qF "\"$cause\"" <<<"$out"
 done
 capture bash -c "${commands[2]}"
 sed 's/^/# /' out.txt
