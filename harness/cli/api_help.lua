@@ -196,7 +196,7 @@ function help.explain(out, asked)
   local option = print_command_options(out, asked)
   if not is_name then print_meanings(out, asked.name, found) end
   print_keys(out, asked.name, list.filter(asked.keys, function(key) return key.name == asked.name end))
-  if is_name and asked.name:find("[.:/]") then return end
+  if is_name and asked.name:find("[.:/]") or #out == 0 and search.is_misspelt(asked.name) then return end
 
   -- After a description, only the manual's sections about the word add something.
   print_matches(out, asked, list.filter(search.find(asked), function(match)

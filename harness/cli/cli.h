@@ -95,7 +95,7 @@ bool cli_is_brief(const struct cli *c); /* whether the text must fit one screen:
 /* The result of a run or a comparison must also fit one screen in a pipe, except in CI. */
 bool cli_cuts_results(const struct cli *c);
 /* Prints a result as text, with a function of a Lua module in this folder, such as "results.runs". */
-void cli_print_text(const struct cli *c, const char *printer, json_t *result);
+bool cli_print_text(const struct cli *c, const char *printer, json_t *result); /* returns whether there was any */
 int cli_print(const struct cli *c, const char *printer, json_t *result); /* as text or JSON; frees it, returns 0 */
 
 const char *cli_rundb_path(const struct cli *c);

@@ -128,13 +128,6 @@ static bool has_name(const json_t *names, const char *name) {
     return false;
 }
 
-static bool search_finds(const json_t *asked) {
-    json_t *places = render_list("api.search.places", asked);
-    bool found = json_array_size(places) > 0;
-    json_decref(places);
-    return found;
-}
-
 static int refuse_help(const char *typed, const json_t *all) {
     size_t count = json_array_size(all);
     const char **names = xcalloc(count, sizeof *names);
@@ -147,23 +140,34 @@ static int refuse_help(const char *typed, const json_t *all) {
     return EXIT_USAGE;
 }
 
-static int explain(const struct cli *c, const char *typed) {
-    json_t *asked = question_json(typed), *names = help_names(typed), *keys = json_object_get(asked, "keys");
+/* Returns all that `harrow help` takes, in the form of what was typed. */
+static json_t *all_names(const char *typed, const json_t *keys) {
+    json_t *names = help_names(typed);
     for (size_t i = 0; i < json_array_size(keys); i++)
         json_array_append(names, json_object_get(json_array_get(keys, i), "name"));
-    const struct command *owner = has_name(names, typed) ? nullptr : command_with_verb(typed);
+    return names;
+}
+
+static void add_option_names(json_t *names, const char *typed) {
     for (const struct command *k = commands; k->name; k++)
         for (size_t i = 0; options_of(k)[i].name; i++)
             if (k->options & OPTION_BIT(i))
                 json_array_append_new(names, json_sprintf("%s%s", *typed == '-' ? "--" : "", options_of(k)[i].name));
+}
 
-    int status;
-    if (owner)
+/* Each call of Lua parses all descriptions, so the usual case makes only one. */
+static int explain(const struct cli *c, const char *typed) {
+    json_t *asked = question_json(typed), *keys = json_object_get(asked, "keys");
+    const struct command *owner = command_with_verb(typed);
+    json_t *names = owner ? all_names(typed, keys) : nullptr;
+    int status = EXIT_VALID;
+    if (owner && !has_name(names, typed)) {
         status = cli_print(c, "help.command", command_json(owner));
-    else if (has_name(names, typed) || search_finds(asked))
-        status = cli_print(c, "api_help.explain", json_incref(asked));
-    else
+    } else if (!cli_print_text(c, "api_help.explain", asked)) {
+        if (!names) names = all_names(typed, keys);
+        add_option_names(names, typed);
         status = refuse_help(typed, names);
+    }
     json_decref(names);
     json_decref(asked);
     return status;

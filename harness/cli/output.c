@@ -70,13 +70,16 @@ bool cli_cuts_results(const struct cli *c) {
     return cli_is_brief(c) || (!c->verbose && !(ci && *ci));
 }
 
-void cli_print_text(const struct cli *c, const char *printer, json_t *result) {
+bool cli_print_text(const struct cli *c, const char *printer, json_t *result) {
     FILE *out = cli_out(c);
     json_t *columns = screen_columns(out) == SIZE_MAX ? nullptr : json_integer((json_int_t)screen_columns(out));
     json_t *call = json_pack("{s:s+, s:O, s:b, s:b, s:o*}", "printer", "harness.cli.", printer, "result", result,
                              "brief", cli_is_brief(c), "verbose", c->verbose, "columns", columns);
-    print_indented(out, render_text("terminal.print", call), "");
+    const char *text = render_text("terminal.print", call);
+    bool has_text = *text;
+    print_indented(out, text, "");
     json_decref(call);
+    return has_text;
 }
 
 int cli_print(const struct cli *c, const char *printer, json_t *result) {

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "base/sort.h"
 #include "history/figures/figures.h"
 #include "history/reads.h"
 
@@ -69,8 +70,8 @@ static void list_events(struct work *w, const struct due_operations *due) {
             w->tries[w->tries_count++] = of_op[op];
     free(of_op);
 
-    qsort(w->tries, w->tries_count, sizeof *w->tries, order_u64);
-    qsort(w->answers, w->answers_count, sizeof *w->answers, order_u64);
+    sort_by_u64(w->tries, w->tries_count, sizeof *w->tries);
+    sort_by_u64(w->answers, w->answers_count, sizeof *w->answers);
 }
 
 static bool is_selected(const struct event *e, uint32_t region, enum wanted class) {

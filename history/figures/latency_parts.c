@@ -2,6 +2,7 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "base/sort.h"
 #include "history/figures/figures.h"
 
 #define ROUNDING 1e-7 /* 0.55 has no exact binary form, which must not move a whole rank */
@@ -62,7 +63,7 @@ void measure_parts(const struct measure_input *in, struct measured *out) {
         memcpy(s->parts_ns, answers[op]->ns, sizeof s->parts_ns);
         s->parts_ns[PART_LEADER] += s->latency_ns - parts_sum_ns(answers[op]); /* a pause after its last step */
     }
-    qsort(all, count, sizeof *all, order_u64);
+    sort_by_u64(all, count, sizeof *all);
     for (enum parts_band band = 0; band < PARTS_BANDS; band++) average(all, count, band, out);
     memcpy(&out->values[MEASURE_PARTS], out->parts_ms[BAND_ALL], sizeof out->parts_ms[BAND_ALL]);
     /* The released metric time_queue includes these two. */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/sort.h"
 #include "history/figures/figures.h"
 
 struct load_served load_between(const struct due_operations *d, struct span when, uint64_t timeout_ns) {
@@ -24,7 +25,7 @@ struct retries retries_of(const struct history *h) {
         has_failed[t->op] = t->outcome != TRY_ANSWERED && t->outcome != TRY_SESSION;
     }
     free(has_failed);
-    qsort(out.start_ns, out.count, sizeof *out.start_ns, order_u64);
+    sort_by_u64(out.start_ns, out.count, sizeof *out.start_ns);
     return out;
 }
 

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/cluster/node_names.h"
 #include "base/json.h"
+#include "base/sort.h"
 #include "history/figures/figures.h"
 
 #define KEEPING_UP 0.9                /* the share of the due operations that must end in the measured time */
@@ -67,7 +68,7 @@ static void collect_ends(struct work *w) {
     w->ends_ns = xmalloc((h->count + (size_t)1) * sizeof *w->ends_ns);
     for (uint32_t op = 0; op < h->count; op++)
         if (measure_ends_in_time(w->in, op)) w->ends_ns[w->ends_count++] = h->complete_ns[op];
-    qsort(w->ends_ns, w->ends_count, sizeof *w->ends_ns, order_u64);
+    sort_by_u64(w->ends_ns, w->ends_count, sizeof *w->ends_ns);
 }
 
 /*| @term first_answer [checks/metrics]

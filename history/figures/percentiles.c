@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "base/sort.h"
 #include "history/figures/figures.h"
 
 #define DOUBT_PERCENT 5u    /* a percentile that could be higher by more than this is marked as a lower bound */
@@ -24,13 +25,8 @@ static bool is_in_phase(const struct due_operation *op, struct span when, enum l
     return phase == PHASE_START ? !is_after_start(op, when.end_ns) : is_after_start(op, when.start_ns);
 }
 
-static int by_latency(const void *left, const void *right) {
-    const struct ranked_latency *a = left, *b = right;
-    return a->ns != b->ns ? order_u64(a, b) : (a->op > b->op) - (a->op < b->op);
-}
-
 static void assign_ranks(struct ranked_latency *all, size_t count) {
-    qsort(all, count, sizeof *all, by_latency);
+    sort_by_u64(all, count, sizeof *all);
     uint64_t rank = 0;
     for (struct ranked_latency *r = all; r < all + count; r++) {
         const struct due_operation *op = r->op;

@@ -10,6 +10,7 @@
 #include <sys/param.h>
 
 #include "base/clock.h"
+#include "base/sort.h"
 #include "history/figures/figures.h"
 
 #define UNSENT_MIN 10u            /* a smaller estimate can be chance, since operations become due at random times */
@@ -377,7 +378,7 @@ uint32_t clients_needed(const struct due_operations *d, uint64_t from_ns) {
     const struct due_operation *ops = d->ops + first;
     for (size_t i = 0; i < count; i++)
         ends[i] = (struct request_end){ops[i].due_ns + MAX(ops[i].least_ns, d->stuck_ns), &ops[i]};
-    qsort(ends, count, sizeof *ends, order_u64);
+    sort_by_u64(ends, count, sizeof *ends);
 
     uint64_t *in_flight = xcalloc(d->origins, sizeof *in_flight), most = 0, origins = 0;
     bool *has_load = xcalloc(d->origins, sizeof *has_load);

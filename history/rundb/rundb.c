@@ -159,7 +159,7 @@ static int make_folders(const char *dir, struct error *e) {
 static int open_for_writing(struct rundb *s, struct error *e) {
     int version;
     if (make_folders(s->dir, e)) return -1;
-    if (sqlite3_open_v2(s->path, &s->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, nullptr))
+    if (sqlite3_open_v2(s->path, &s->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, nullptr))
         return rundb_fail(s, e, opening_action);
     sqlite3_busy_timeout(s->db, BUSY_TIMEOUT_MS);
     if (read_format_version(s, &version, e)) return -1;
@@ -190,7 +190,8 @@ static int open_immutable(struct rundb *s, struct error *e) {
     buffer_printf(&uri, "?immutable=1");
     sqlite3_close(s->db);
     s->db = nullptr;
-    int rc = sqlite3_open_v2((char *)uri.data, &s->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, nullptr);
+    int rc = sqlite3_open_v2((char *)uri.data, &s->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX,
+                             nullptr);
     buffer_free(&uri);
     return rc == SQLITE_OK ? 0 : rundb_fail(s, e, opening_action);
 }
@@ -200,7 +201,8 @@ static int open_immutable(struct rundb *s, struct error *e) {
 static int open_exclusive(struct rundb *s, int *version, struct error *e) {
     if (sqlite3_extended_errcode(s->db) != SQLITE_IOERR_SHMSIZE) return -1;
     sqlite3_close(s->db);
-    if (sqlite3_open_v2(s->path, &s->db, SQLITE_OPEN_READWRITE, nullptr)) return rundb_fail(s, e, opening_action);
+    if (sqlite3_open_v2(s->path, &s->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, nullptr))
+        return rundb_fail(s, e, opening_action);
     sqlite3_busy_timeout(s->db, BUSY_TIMEOUT_MS);
     return rundb_sql(s, "PRAGMA locking_mode=EXCLUSIVE; PRAGMA query_only=ON", opening_action, e) ||
                    read_format_version(s, version, e)
@@ -213,7 +215,8 @@ static int open_for_reading(struct rundb *s, struct error *e) {
     struct stat file_stat;
     if (stat(s->path, &file_stat) && errno == ENOENT)
         return error_set(e, "no runs are stored in %s: there is no %s", s->dir, s->path);
-    if (sqlite3_open_v2(s->path, &s->db, SQLITE_OPEN_READONLY, nullptr)) return rundb_fail(s, e, opening_action);
+    if (sqlite3_open_v2(s->path, &s->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_NOMUTEX, nullptr))
+        return rundb_fail(s, e, opening_action);
     sqlite3_busy_timeout(s->db, BUSY_TIMEOUT_MS);
     int code = read_format_version(s, &version, e);
     if (code && open_exclusive(s, &version, e)) {

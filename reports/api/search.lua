@@ -70,9 +70,9 @@ local function stem_of(word)
 end
 
 -- As in BM25, a rare word counts more, a long text counts less, and each repetition adds less than the one before.
-local function score_word(all, stem)
+local function score_word(all, candidates, stem)
   local scores, matches = {}, 0
-  for _, document in ipairs(all) do
+  for _, document in ipairs(candidates) do
     local in_title, found = positions(document.title, stem)[1], positions(document.text, stem)
     document.in_title = document.in_title ~= false and in_title ~= nil
     if in_title or found[1] then
@@ -97,11 +97,16 @@ end
 -- a document's title has all of the words.
 local function rank(all, query)
   local words = words_of(query)
-  for _, document in ipairs(all) do
+  local stems = list.map(words, stem_of)
+  local candidates = list.filter(all, function(document) -- a plain search is much faster than removing the markup
+    local text = (document.title .. " " .. document.text):lower()
+    return list.find(stems, function(stem) return text:find(stem, 1, true) end)
+  end)
+  for _, document in ipairs(candidates) do
     document.text = descriptions.plain(document.text):gsub("%[([^][]*)%]%(#.-%)", "%1")
   end
-  for _, word in ipairs(words) do score_word(all, stem_of(word)) end
-  local found = list.filter(all, function(document) return (document.words or 0) > #words / 2 end)
+  for _, stem in ipairs(stems) do score_word(all, candidates, stem) end
+  local found = list.filter(candidates, function(document) return (document.words or 0) > #words / 2 end)
 
   -- "compar" is the stem of a word, but it stands nowhere by itself. So it is a misspelling, and gets a suggestion.
   local is_word = words[2] or list.find(found, function(document)
@@ -131,9 +136,9 @@ function search.functions(name)
 end
 
 -- For a word that is not a name. One such as partition.isolat is a misspelling, even if the manual shows it as one.
-function search.places(asked)
-  local library = asked.name:match("^(%l+)%.%S+$")
-  return library and descriptions.members(lookup.api, library)[1] and {} or list.pluck(search.find(asked), "place")
+function search.is_misspelt(name)
+  local library = name:match("^(%l+)%.%S+$")
+  return library and descriptions.members(lookup.api, library)[1] ~= nil
 end
 
 -- Returns the first of the sentences, rows and lines of code that have the most words of the query.
