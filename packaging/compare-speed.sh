@@ -12,6 +12,8 @@
 # Both programs hunt with the same seeds. If their numbers of events differ, they may have generated different
 # scenarios. Both then run the reference's scenarios as a suite instead, and the table says so.
 #
+# Both also run the frozen scenarios on etcd. REAL_TARGETS can list other real systems, with absolute paths for files.
+#
 # These limits remain:
 # - Such a suite does not measure the generation of scenarios.
 # - `bench sim` and `bench check` bring their own inputs, so a change to those counts as a change of speed.
@@ -101,6 +103,12 @@ measure_hunt() { # target, first seed, last seed
     record "hunt of $1" process_cost
 }
 
+# Both programs run this tree's scenarios, so a reference needs no `bench frozen`.
+measure_frozen() { # target, seed
+    run_both test "$frozen" --target "$1" --seed "$2" -j 1
+    record "frozen scenarios of $(basename "${1%%:*}" .lua)" process_cost
+}
+
 print_table() {
     printf '%-38s %6s  %s\n' "speed, divided by the reference's" median "lowest to highest of $rounds rounds"
     sort -t $'\t' -k 1,1 -k 2,2g ratios | awk -F '\t' -v rounds=$rounds -v least=$ratio_min '
@@ -141,6 +149,13 @@ programs[new]=$(realpath "$1")
 programs[old]=$(program_of "${2:-$(tail -n 1 "$here/releases" | cut -d ' ' -f 1)}")
 core=$(taskset -cp $$ | grep -Eo '[0-9]+$') # the last one that this process may use
 
+frozen=$(realpath "$here/../harness/cli/bench/frozen")
+read -ra real_targets <<<"${REAL_TARGETS-etcd}"
+if [ -z "${REAL_TARGETS+given}" ] && ! command -v etcd >/dev/null; then
+    echo "compare-speed: etcd is not installed, so no real system is compared" >&2
+    real_targets=()
+fi
+
 temporary=$(mktemp -d)
 trap 'rm -rf "$temporary"' EXIT
 cd "$temporary"
@@ -151,6 +166,7 @@ for ((round = 1; round <= rounds; round++)); do
     for target in raft epaxos; do
         measure_hunt $target $(((round - 1) * seeds_per_round + 1)) $((round * seeds_per_round))
     done
+    for target in "${real_targets[@]}"; do measure_frozen "$target" $round; done
 done
 
 for target in raft epaxos; do

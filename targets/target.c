@@ -123,6 +123,7 @@ static int describe_fields(struct target *t, struct error *e) {
     t->movable = t->uses_names ? UINT32_MAX : 0;
     t->assertions = t->image || !third_party_has(t->file, TARGET_SDK_IN_COMMAND) || !t->program ||
                     program_may_contain(t->program, "ANTITHESIS_");
+    t->starts_slowly = third_party_has(t->file, TARGET_SLOW_START);
     t->has_digest = third_party_has(t->file, TARGET_DIGEST);
     t->may_exit = third_party_has(t->file, TARGET_MAY_EXIT);
     t->stays_down = third_party_has(t->file, TARGET_STAYS_DOWN);
@@ -159,6 +160,7 @@ static int describe_services(struct target *t, struct error *e) {
         own->movable &= fixed && *fixed ? 0 : t->services.list[i].nodes;
         t->movable |= own->movable;
         t->uses_names |= own->uses_names;
+        t->starts_slowly |= own->starts_slowly;
         all_have_checksums &= own->checksums || t->services.list[i].once;
     }
     t->checksums |= all_have_checksums;

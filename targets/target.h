@@ -40,6 +40,7 @@ struct target {
     bool waits_for_restart; /* a node needs one after a failed write */
     bool may_exit_joining;  /* a new node may exit until the cluster has accepted it */
     uint64_t compute_limit_ns; /* the processor time for which simulated time may stand still; 0: the default */
+    bool starts_slowly;        /* it declares `slow_start` */
     uint64_t start_limit_ns;   /* the time in which its nodes must first be ready; 0: that of its driver */
 
     /* What harrow can see of them. */

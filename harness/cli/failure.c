@@ -9,7 +9,8 @@
 #include "harness/run/recheck.h"
 
 #define SHRUNK_FILE "shrunk.lua"
-#define PRINTED_SCENARIO_BYTES_MAX 4096u /* a larger scenario is not printed */
+#define REMOVED_FAULTS_FILE "removed-faults.json" /* what shrinking tells `harrow explain` */
+#define PRINTED_SCENARIO_BYTES_MAX 4096u          /* a larger scenario is not printed */
 
 void print_followed_cause(const struct cli *c, const struct check_result *checks, size_t count, const char *cause,
                           const char *run) {
@@ -71,9 +72,12 @@ static void print_stored_run(const struct cli *c, const struct shrunk *s, const 
         fprintf(out, "warning: the shrunk run did not fail when harrow repeated it\n");
         repeat_to_find_difference(out, &s->options, nullptr);
     }
-    if (!s->stopped_early) return;
+    if (!s->stopped_early && !s->tried_only_likely) return;
     const char *when = s->out_of_time ? "at the limit of --for" : "at its limit";
-    fprintf(out, "note     shrinking stopped early, %s", interrupt_count ? "when it was interrupted" : when);
+    if (s->stopped_early)
+        fprintf(out, "note     shrinking stopped early, %s", interrupt_count ? "when it was interrupted" : when);
+    else
+        fprintf(out, "note     only the likely edits were tried");
     struct buffer command = {};
     buffer_printf(&command, "harrow shrink %s", stored->run_id);
     if (!s->out_of_time && !interrupt_count) buffer_printf(&command, " --runs %lu", 2 * s->runs + 100);
@@ -109,16 +113,57 @@ static void show_progress(const struct shrink_progress *p) {
                   p->faults, plural(p->faults), p->ops, plural(p->ops));
 }
 
+static int write_scenario(const struct shrunk *s, const char *path, struct error *e) {
+    struct buffer text = {};
+    run_conceal_scenario(&s->options, bytes_of(s->text.data, s->text.size), &text);
+    int failed = file_replace(path, &text, e);
+    buffer_free(&text);
+    return failed;
+}
+
+struct interim {
+    const struct cli *cli;
+    const char *folder;
+    uint64_t printed_faults;
+};
+
+/* Keeps the file up to date, for a user or a CI job that cannot wait. Only the final write reports errors. */
+static void save_interim(void *ctx, const struct shrunk *s) {
+    struct interim *x = ctx;
+    char *path = xformat("%s/" SHRUNK_FILE, x->folder);
+    if (write_scenario(s, path, &(struct error){}) == 0 && s->faults < x->printed_faults && !x->cli->quiet) {
+        bool is_first = x->printed_faults == UINT64_MAX;
+        fprintf(cli_out(x->cli), "so far   %lu fault%s and %lu operation%s%s%s\n", s->faults, plural(s->faults), s->ops,
+                plural(s->ops), is_first ? " in " : "", is_first ? path : "");
+        fflush(cli_out(x->cli));
+        x->printed_faults = s->faults;
+    }
+    free(path);
+}
+
+/* Returns what `harrow shrink` or `harrow explain` has saved in the run's folder for this cause, or NULL. */
+static json_t *load_earlier_result(const char *folder, const char *file, const char *cause) {
+    json_t *found = folder && cause ? json_load_file(text_printf("%s/%s", folder, file), 0, nullptr) : nullptr;
+    if (found && strcmp(json_text_at(found, "cause_id"), cause) == 0) return found;
+    json_decref(found);
+    return nullptr;
+}
+
+/* Without the file, `harrow explain` only needs more runs. */
+static void save_removed_faults(const struct shrunk *s, const char *folder) {
+    if (!folder || !json_array_size(s->removed_faults)) return;
+    json_t *result = json_add_cause(json_pack("{s:O}", "began_ns", s->removed_faults), s->cause);
+    (void)result_write_json(text_printf("%s/" REMOVED_FAULTS_FILE, folder), result, &(struct error){});
+    json_decref(result);
+}
+
 /* Saves the shrunk scenario in the run's folder, and stores a run of it. Sets *path unless it was not saved. */
 static int save_smallest(const struct cli *c, const struct shrunk *s, const char *folder, char **path,
                          struct run_result *stored, struct error *e) {
     struct run_options o = s->options;
     struct error why;
     *path = xformat("%s/" SHRUNK_FILE, folder);
-    struct buffer text = {};
-    run_conceal_scenario(&o, bytes_of(s->text.data, s->text.size), &text);
-    int failed = file_replace(*path, &text, &why);
-    buffer_free(&text);
+    int failed = write_scenario(s, *path, &why);
     if (failed) {
         free(*path);
         *path = nullptr;
@@ -170,12 +215,20 @@ int cli_shrink(const struct cli *c, const struct run_options *o, const char *fol
                json_t **out, struct error *e) {
     struct shrunk s;
     struct run_result stored = {};
-    struct shrink_options how = {cli_jobs(c), c->number[OPTION_RUNS], deadline_wall_ns, show_progress};
+    struct shrink_options how = {cli_jobs(c),
+                                 c->number[OPTION_RUNS],
+                                 deadline_wall_ns,
+                                 show_progress,
+                                 .on_smaller = folder ? save_interim : nullptr,
+                                 .ctx = &(struct interim){c, folder, UINT64_MAX}};
     uint64_t now_ns = monotonic_ns();
     if (c->given[OPTION_WRITE] && deadline_wall_ns > now_ns) /* the test needs some of the time */
         how.deadline_wall_ns -= (deadline_wall_ns - now_ns) / 2;
     fflush(cli_out(c));
+    json_t *explanation = load_earlier_result(folder, EXPLANATION_FILE, o->cause);
+    how.explanation = explanation;
     int failed = shrink(o, &how, &s, e);
+    json_decref(explanation);
     if (s.passes_now && !o->target->runs_in_process) repeat_to_find_difference(cli_out(c), o, nullptr);
     if (s.interrupted) fprintf(cli_out(c), "note     shrinking was interrupted while it repeated the failing run\n");
     if (failed) return s.interrupted ? 0 : -1;
@@ -184,6 +237,7 @@ int cli_shrink(const struct cli *c, const struct run_options *o, const char *fol
         print_fitted(cli_out(c), "note     the run no longer has its stored cause, so harrow kept this one: %s\n",
                      cause_label(s.cause).text);
     print_shrunk_scenario(c, &s);
+    save_removed_faults(&s, folder);
     char *smallest = nullptr;
     failed = folder ? save_smallest(c, &s, folder, &smallest, &stored, e) : 0;
     print_stored_run(c, &s, &stored);
@@ -282,7 +336,10 @@ static int explain_and_print(struct cli *c, const struct replay *r, const struct
     struct buffer text = {};
     char path[PATH_MAX];
     progress_show("running variants of the failing run");
-    json_t *x = explain_failure(&r->options, result, h, seen, cli_jobs(c), cli_number(c, OPTION_FOR, 300 * NS_PER_S));
+    json_t *shrunk = load_earlier_result(r->folder, REMOVED_FAULTS_FILE, result->cause);
+    json_t *x = explain_failure(&r->options, result, h, seen, json_object_get(shrunk, "began_ns"), cli_jobs(c),
+                                cli_number(c, OPTION_FOR, 300 * NS_PER_S));
+    json_decref(shrunk);
     add_states(r, run_deciding_check(result), x);
     print_opening(c, r, result, h);
     report_explanation_text(x, c->verbose, &text);

@@ -28,6 +28,11 @@
 #define LOOP_EXITS 10u
 #define LOOP_LIFE_NS_MAX (5 * NS_PER_S) /* from one exit to the next */
 
+bool early_stop_wants_lazy_monitor(const struct runner *r) {
+    constexpr uint64_t SEEDS_PER_EAGER_MONITOR = 4;
+    return r->scenario->early_stop && hash_u64(r->options->seed) % SEEDS_PER_EAGER_MONITOR != 0;
+}
+
 void early_stop_begin(struct runner *r) {
     *r->stop = (struct early_stop){r->world->activity.events};
 }
@@ -70,6 +75,10 @@ static void watch_budget(struct runner *r) {
 
 static bool has_failed_nodes(const struct runner *r) {
     return early_judge.nodes_have_failed(r, named_failures(&r->world->activity));
+}
+
+bool early_stop_sees_failure(const struct runner *r) {
+    return has_failed_nodes(r) || early_judge.history_is_invalid(r);
 }
 
 static void watch_failures(struct runner *r) {

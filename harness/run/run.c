@@ -14,7 +14,14 @@
 #include "harness/run/judge/results.h"
 #include "harness/run/judge/unsupported_calls.h"
 
+static void move_mark(struct runner *r) {
+    uint64_t now = now_ns(r), limit_ns = r->options->mark_ns ? r->options->mark_ns : r->time_ns - 1;
+    if (!r->main_end_ns && r->halt == HALT_NONE && now <= limit_ns)
+        r->mark = (struct trace_mark){now, r->world->activity.trace_hash};
+}
+
 static void watch_run(struct runner *r) {
+    move_mark(r);
     early_checks_step(r);
     early_stop_step(r);
     headroom_watch(r);
@@ -172,6 +179,9 @@ static struct outcome judge_and_store(struct runner *r, const struct attempt *a,
     bool crashed_at_start = has_unready_node && r->halt == HALT_STANDSTILL;
     out->stopped_at_violation = out->verdict == VERDICT_INVALID && (r->halt == HALT_VIOLATION || crashed_at_start ||
                                                                     (r->stopped_ns && !out->is_over_budget));
+    out->failed_early = r->failed_early;
+    out->mark = r->mark;
+    out->start_calls = r->start_calls;
     out->wall_seconds = (double)(monotonic_ns() - r->wall_start_ns) / 1e9;
 
     run_collect_notes(r, a, out);

@@ -27,6 +27,7 @@ struct journal_event {
     char moment[128];         /* the protocol moment that the nemesis awaited from at_ns on, or "" */
     uint8_t moment_node;
     uint64_t waited_ns;
+    uint64_t began_ns;         /* after that wait; it names the event, so no edit of a plan changes it */
     uint32_t nemesis, episode; /* as in struct script_cluster */
     uint8_t leader;            /* just before the event; NODE_NONE if harrow knew none */
 };
@@ -69,6 +70,16 @@ struct disk_choice { /* replaces the scenario's settings `filesystem` and `folde
     uint64_t seed; /* as world_config.disk_seed */
 };
 
+enum early_verdict { /* of the checks of safety and of the nodes, at the end of the main phase */
+                     EARLY_NONE,
+                     EARLY_NOTED,    /* in run_result.failed_early */
+                     EARLY_DECISIVE, /* a run that has not failed by then ends there, as if it were interrupted */
+};
+
+struct trace_mark { /* two runs with the same mark have been the same until then */
+    uint64_t time_ns, hash;
+};
+
 struct run_options {
     const char *scenario_name; /* names the scenario in messages and the run database */
     struct bytes scenario_text;
@@ -101,8 +112,10 @@ struct run_options {
     void *progress_ctx;
     /* Called with progress_ctx as soon as a long, stored run has violated a check of safety; may be NULL. */
     void (*on_violation)(void *ctx, uint64_t time_ns, const char *check, const char *detail);
-    bool fail_fast;                  /* such a violation ends the main phase of any run */
-    struct journal *journal;         /* records the actions of the nemeses; may be NULL */
+    bool fail_fast; /* such a violation ends the main phase of any run */
+    enum early_verdict early_verdict;
+    uint64_t mark_ns;        /* run_result.mark is from this time; with 0, from just before the main phase ends */
+    struct journal *journal; /* records the actions of the nemeses; may be NULL */
     uint64_t branch_ns, branch_seed; /* if branch_seed is not 0, it replaces the seed at time branch_ns */
     bool branch_keeps_script;        /* but only for the world: the nemeses and the workload draw as before */
     uint64_t world_seed;             /* if not 0, the world has this seed from the start, and the script keeps `seed` */
@@ -139,6 +152,7 @@ struct run_result {
     bool only_untested;            /* the run is unknown, but only because its operations or faults tested too little */
     bool failed_start;             /* the nodes or the test commands did not come up, and their logs tell why */
     bool stopped_at_violation;
+    bool failed_early;    /* see enum early_verdict */
     bool is_over_budget;  /* `early_stop` has cut the run, because it took too many events */
     bool is_idle;         /* nothing exercised the application, although its target does not say `tests = false` */
     uint64_t failover_ns; /* within which the target promises to do without any one node, if only by its shape; or 0 */
@@ -161,6 +175,8 @@ struct run_result {
     json_t *services;      /* as services_json returns */
     json_t *hosts, *links; /* NULL unless the run was on several machines */
     uint64_t events, trace_hash;
+    struct trace_mark mark;
+    uint64_t start_calls; /* on the simulated kernel: the most intercepted calls of a node until the main phase */
     double virtual_seconds, wall_seconds;
     uint64_t warmup_ns, main_ns;       /* when the warm-up and the main phase ended */
     struct world_counters counters;    /* counted from warmup_ns to the end of the main phase */

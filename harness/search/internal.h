@@ -47,10 +47,14 @@ struct plan_origin { /* the failing run from which all plans are derived */
     char *check, *why;   /* the check that failed, and its message */
     char cause[CAUSE_BYTES];
     uint64_t events, violation_ns;
-    bool has_other_causes; /* another check may decide a run that has this cause */
-    bool sets_its_limit;   /* the check is the scenario's own, so other faults could make a correct system fail it */
-    bool liveness;         /* the failure is one of liveness, which a change of settings alone could cause */
-    bool broke_invariant;  /* an invariant failed, which ends a run at once */
+    uint32_t *blamed, blamed_count; /* the operations that the check names */
+    uint64_t blamed_from_ns;        /* when the first of them began, or else the violation */
+    const json_t *explanation;      /* as in struct shrink_options */
+    bool fails_early;               /* the failure shows before the recovery */
+    bool has_other_causes;          /* another check may decide a run that has this cause */
+    bool sets_its_limit;  /* the check is the scenario's own, so other faults could make a correct system fail it */
+    bool liveness;        /* the failure is one of liveness, which a change of settings alone could cause */
+    bool broke_invariant; /* an invariant failed, which ends a run at once */
 };
 
 struct plan {
@@ -113,13 +117,6 @@ struct form { /* a way to write a failure as a regression test */
 /* Stores the different forms of a shrunk plan, and returns their number. The caller frees their plans. */
 size_t forms_of(const struct plan *shrunk, struct form forms[FORMS_MAX]);
 
-struct edit { /* a numbered list of possible changes to a plan, the largest change first */
-    uint32_t (*count)(const struct plan *p);
-    bool (*apply)(struct plan *p, uint32_t n); /* returns false if change n would have no effect */
-};
-extern const struct edit edits_that_remove[], edits_that_simplify[]; /* each array ends with a row of NULLs */
-extern const struct edit edits_of_episodes[], edits_of_nemeses[];
-extern const struct edit edits_that_add[];    /* these add time or operations for unknown checks */
 uint32_t plan_founders(const struct plan *p); /* the number of nodes at the start */
 
 /* Repeats the failed run, and adds "steps" and "trace" to the explanation. `certain_ns` is when the failure became

@@ -124,11 +124,16 @@ struct shrink_progress {
     uint64_t runs, faults, ops;
     uint64_t left_ns; /* estimates when the search reaches one of its limits; 0 before it can tell */
 };
+struct shrunk;
 struct shrink_options {
     uint32_t jobs;
     uint64_t runs_max;                                 /* 0: the default */
     uint64_t deadline_wall_ns;                         /* 0: none */
     void (*progress)(const struct shrink_progress *p); /* optional */
+    const json_t *explanation;                         /* of the same failure, from explain_failure; or NULL */
+    /* For real programs: gets each scenario that is smaller than those before it. Optional. */
+    void (*on_smaller)(void *ctx, const struct shrunk *so_far);
+    void *ctx;
 };
 struct shrunk {
     struct buffer text;         /* the scenario */
@@ -141,6 +146,8 @@ struct shrunk {
     uint64_t runs;               /* the number of runs that the search needed */
     uint64_t crashes;            /* those of them in which harrow itself failed */
     struct error first_crash;
+    json_t *removed_faults; /* for real programs: when those began, in ns, without which a run has failed; or NULL */
+    bool tried_only_likely; /* a limit on the runs would have made it try all edits */
     bool stopped_early;
     bool out_of_time;    /* it stopped early because of the deadline */
     bool passes_now;     /* shrink has failed because the run is no longer invalid */
@@ -185,9 +192,10 @@ struct observations { /* what the nodes of a third-party system did in a run, be
 void observations_attach(struct observations *seen, struct run_options *o); /* a run with `o` then fills `seen` */
 void observations_free(struct observations *seen);
 
-/* Returns when and how an invalid simulated run went wrong. Spends at most `for_ns` on repeating the run. */
+/* Returns when and how an invalid simulated run went wrong. Spends at most `for_ns` on repeating the run.
+ * `removed_faults` is what shrinking has found for the same failure, as in struct shrunk; or NULL. */
 json_t *explain_failure(const struct run_options *o, const struct run_result *r, const struct history *h,
-                        const struct observations *seen, uint32_t jobs, uint64_t for_ns);
+                        const struct observations *seen, const json_t *removed_faults, uint32_t jobs, uint64_t for_ns);
 [[nodiscard]] int explanation_save(json_t *explanation, const char *folder, struct error *e);
 /* Saves an explanation that takes about a second to compute. This is the callback for run_options.explain. */
 void explain_for_report(const struct run_options *o, const struct run_result *r, const struct history *h,

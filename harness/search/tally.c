@@ -93,6 +93,14 @@ void tally_add(struct tally *t, uint32_t group, const char *name, uint64_t amoun
     if (e) e->tried += amount;
 }
 
+bool tally_is_lowest(struct tally *t, uint32_t group, const char *name, uint32_t value) {
+    struct tally_entry *e = find_or_add(t, group, name);
+    uint64_t rank = UINT64_MAX - value, best = e ? e->happened : UINT64_MAX; /* a new entry has 0 */
+    while (best < rank)
+        if (atomic_compare_exchange_weak(&e->happened, &best, rank)) return true;
+    return false;
+}
+
 bool tally_read_entry(const json_t *entry, uint32_t *group, const char **name, bool *happened) {
     *group = (uint32_t)json_integer_value(json_array_get(entry, 0));
     *name = json_string_value(json_array_get(entry, 1));

@@ -16,6 +16,8 @@ void tally_free(struct tally *t);             /* t may be NULL */
  * the record of a shard can repeat the call. */
 void tally_count(struct tally *t, uint32_t group, const char *name, bool happened, json_t *log);
 void tally_add(struct tally *t, uint32_t group, const char *name, uint64_t amount); /* to `tried`, without a log */
+/* Returns whether `value` is lower than all that the name has got so far. Such a name has no counts. */
+bool tally_is_lowest(struct tally *t, uint32_t group, const char *name, uint32_t value);
 bool tally_has(const struct tally *t, uint32_t group, const char *name);
 /* Reads an entry of such a log. Returns false if it is damaged. */
 bool tally_read_entry(const json_t *entry, uint32_t *group, const char **name, bool *happened);

@@ -127,6 +127,7 @@ end
 
 return {
   doc = "MariaDB (package mariadb-server) through mysqlclient: alone, or with Galera on several nodes",
+  slow_start = true,
   install = function()
     return { package = "mariadb-server galera-4 rsync python3-mysqldb", command = server(),
       version_command = { server(), "--no-defaults", "--version" }, also_needs = { "mariadb-install-db", "mariadb" },

@@ -133,6 +133,7 @@ return {
   promises = function(s)
     return { reads = s.reads == "any" and "stale" or "linearizable", transactions = models[s.isolation] or s.isolation }
   end,
+  slow_start = true,
   user = true,
   lacks = { "failover" },
   logs = { failures = { "%] PANIC: ", "^TRAP: ", "terminated by signal %d+: [AS]" }, -- Aborted, Segmentation fault

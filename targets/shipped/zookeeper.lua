@@ -136,6 +136,7 @@ return {
       version_command = { "java", "-cp", classes, "org.apache.zookeeper.Version" } }
   end,
   ports = { client = client_port, peer = peer_port, election = election_port },
+  slow_start = true,
   settings = common.with_options({ reads = { "sync", "quorum", "local" }, tick = 500 }, options),
   failover = 20, -- followers wait five ticks for a silent leader; this allows ticks of up to 2 s
   recovery = 30, -- a server that looks for a leader waits longer after each attempt

@@ -33,7 +33,7 @@ esac
 run target check "$name.lua" --world sim
 expect_status "its target file passes the check" 0
 short=(anything --target "./$name.lua" --seed 2 --set nodes=3 --set time=8 --set rate=20 --no-report)
-# Generated faults can trigger the bugs of Ratis. No seed is safe, because a JVM's run depends on its class archive.
+# Generated faults can trigger the bugs of Ratis. No seed is safe, because a JVM's run depends on its AOT cache.
 # The fault must outlast an election on a busy machine, or the run has no evidence of service during it.
 if [ "$name" = ratis ]; then
     cat >kill.lua <<'EOF'

@@ -67,6 +67,7 @@ return {
   timeouts = function() return 1, 0.25 end,
   failover = 10,
   recovery = 20,
+  slow_start = true,
 
   prepare = function(cluster, node)
     local format = java(cluster, "warn", "kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c",

@@ -6,6 +6,7 @@ return {
   settings = { locking = { "none", "for-update" }, driver = "/usr/share/java/postgresql.jar" },
   sizes = { 1 },
   shape = { leaders = "none", serves = "all" },
+  slow_start = true,
   user = true, -- PostgreSQL refuses to run as root
 
   prepare = function()

@@ -2,6 +2,7 @@
 return require "lib.raft_service" {
   doc = "Apache Ratis in a key-value service",
   command = { "./jvm", "-Dsun.net.httpserver.nodelay=true", "-Dorg.slf4j.simpleLogger.logFile=System.out", "Service" },
+  slow_start = true,
   offers = { "members", "learners", "transfer", "snapshot" },
   settings = {
     segment_size = { "4KB", vary = { "1KB" } },

@@ -27,6 +27,7 @@ int command_bench(struct cli *c) {
                       {"switch", bench_switch},
                       {"third-party", bench_third_party, true, true},
                       {"real", bench_third_party, true, true},
+                      {"frozen", bench_frozen, true, true},
                       {"costs", bench_costs, true, true}};
     for (size_t i = 0; i < sizeof benchmarks / sizeof *benchmarks; i++) {
         if (strcmp(name, benchmarks[i].name) != 0) continue;
@@ -36,6 +37,6 @@ int command_bench(struct cli *c) {
             fprintf(stderr, "harrow bench: the %s benchmark ignores --set\n", name);
         return benchmarks[i].run(c);
     }
-    return cli_usage(c, "there is no benchmark \"%s\"; choose sim, check, hunt, local, third-party, switch or costs",
-                     name);
+    return cli_usage(
+        c, "there is no benchmark \"%s\"; choose sim, check, hunt, local, third-party, frozen, switch or costs", name);
 }

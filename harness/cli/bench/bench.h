@@ -13,6 +13,7 @@ int command_bench(struct cli *c);
 /* Each benchmark returns an exit status. */
 int bench_check(struct cli *c);
 int bench_costs(struct cli *c);
+int bench_frozen(struct cli *c);
 int bench_hunt(struct cli *c);
 int bench_local(struct cli *c);
 int bench_sim(struct cli *c);

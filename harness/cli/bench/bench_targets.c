@@ -5,14 +5,18 @@
  * node processes during the load. Then it fills both stores with a million keys, and measures puts again.
  *
  * `harrow bench third-party` compares the CPU time of a third-party system in simulated time and in real time. The two
- * kinds of run alternate. The CPU time includes harrow and all nodes, from their start. */
+ * kinds of run alternate. The CPU time includes harrow and all nodes, from their start.
+ *
+ * `harrow bench frozen` takes that CPU time for the scenarios in frozen/, which never change. */
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/embedded.h"
 #include "harness/cli/bench/bench.h"
 
 #define CASE_DEFAULT_NS (5 * NS_PER_S)
 #define ROUNDS 3
+#define FROZEN_FOLDER "harness/cli/bench/frozen/"
 enum { FEW_KEYS = 1000, MANY_KEYS = 1000000, KEY_AND_VALUE_BYTES = 116 /* as in data.lua */ };
 
 struct trial { /* one run of a scenario of this folder */
@@ -26,6 +30,7 @@ struct trial { /* one run of a scenario of this folder */
     uint64_t warmup_ns, all_count; /* `latency` leaves out the warm-up, and all_count includes it */
     uint64_t peak_memory_bytes;
     uint32_t keys_filled, new_leaders;
+    enum verdict verdict;
 };
 
 uint64_t total_cpu_ns(void) {
@@ -64,6 +69,7 @@ static int run_trial(struct cli *c, struct trial *t, struct error *e) {
     count_events(t, runner_history(r));
     runner_free(r); /* ends the nodes, so that their CPU time is counted */
     t->used_ns = total_cpu_ns() - before_ns;
+    t->verdict = result.verdict;
     t->nodes_ns = result.counters.cpu_ns;
     t->peak_memory_bytes = result.counters.peak_memory_bytes;
     run_result_free(&result);
@@ -213,4 +219,29 @@ int bench_third_party(struct cli *c) {
     }
     bench_print_figures(c, "real", figures);
     return EXIT_VALID;
+}
+
+/* An invalid run ends early, so its time would mean nothing. */
+int bench_frozen(struct cli *c) {
+    struct error e = {};
+    json_t *figures = json_object();
+    const char *target = cli_text(c, OPTION_TARGET, "etcd");
+    fprintf(cli_out(c), "%s in simulated time; CPU time of harrow and all nodes\n", target);
+    for (const struct embedded_file *f = embedded_files; f < embedded_files + embedded_files_count; f++) {
+        if (interrupt_count || strncmp(f->name, FROZEN_FOLDER, strlen(FROZEN_FOLDER)) != 0) continue;
+        struct trial t = {f->name, "sim", target};
+        const char *base = basename(f->name), *name = text_printf("%.*s", (int)strcspn(base, "."), base);
+        fprintf(cli_out(c), "%-10s ", name);
+        fflush(cli_out(c));
+        json_t *row = json_object();
+        json_object_set_new(figures, name, row);
+        if (run_trial(c, &t, &e) || (t.verdict == VERDICT_INVALID && error_set(&e, "the run is invalid"))) {
+            json_object_update_new(row, not_measured(c, &e));
+            continue;
+        }
+        fprintf(cli_out(c), "%6.2f s\n", ns_to_seconds(t.used_ns));
+        json_object_set_new(row, "cpu_s", json_real(ns_to_seconds(t.used_ns)));
+    }
+    bench_print_figures(c, "frozen", figures);
+    return *e.text || interrupt_count ? EXIT_UNKNOWN : EXIT_VALID;
 }

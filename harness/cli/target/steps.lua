@@ -1,9 +1,16 @@
 -- The runs of `harrow target check`. They have one client, so a failure points to the target file, not to a race.
+--
+-- Two runs are shared by several steps. Both begin with the same restart, so that they can be compared. "basics" goes
+-- on with the operations of the model `kv`, and "cluster" with a set, the leader, the failover and the members.
 local step, failover = param("step", "serves"), param("failover", 0.0)
 local lost_by = param("lost_by", "kill") -- the fault of the step "failover"
+local seeks_leader, changes_members = param("seeks_leader", false), param("changes_members", false) -- for "cluster"
 local idle = param("wait", 0.0) -- seconds after the start in which the system may not serve yet
 
-local STEP_SECONDS = 2
+local STEP_SECONDS, PATIENCE_SECONDS = 2, 60
+local SET_KEY = "k9"
+local RESTART_SECONDS = 4 -- check_steps.c compares the shared runs shortly before that
+local SHARED_RATE, SHARED_OPERATIONS = 5, 16 -- the second is for each step; a cold JVM needs 0.05 s for each
 
 -- A client program that crashes is started again for each operation, so a high rate would delay the report.
 local rate = step == "serves" and 5 or 20
@@ -39,39 +46,38 @@ local function cas()
   return generator { clients = 1, gen.sleep(idle), comparisons() }
 end
 
--- Does the work of the steps for the operations of the model `kv` in one cluster. Each step gets its own keys.
+-- Returns the operations of the steps for the model `kv`, and their final reads. Each step gets its own keys.
 local function single_keys()
   local ops, final_reads = {}, {}
   local function add_step(f, keys, cycle)
     if not supports(f) then return end
-    for i = 0, STEP_SECONDS * rate - 1 do
+    for i = 0, SHARED_OPERATIONS - 1 do
       local name = cycle[i % #cycle + 1]
       local value = name ~= "read" and name ~= "delete" and #ops + 1 or nil
       if supports(name) then ops[#ops + 1] = { f = name, key = keys[random(#keys)], value = value } end
     end
     for _, key in ipairs(keys) do final_reads[#final_reads + 1] = { f = "read", key = key } end
   end
-  add_step("write", { "k1", "k2" }, { "read", "write" })
+  add_step("write", { "k1", "k2" }, { "write", "read" })
   add_step("delete", { "k3", "k4" }, { "delete", "read", "write", "read" })
   add_step("append", { "k5", "k6" }, { "read", "append" })
   add_step("add", { "k7", "k8" }, { "read", "add" })
-  return generator {
-    clients = 1, final = final_reads,
-    gen.phases(gen.sleep(idle), supports "cas" and comparisons() or {}, gen.rate(rate, ops)),
-  }
+  return gen.phases(supports "cas" and comparisons() or {}, gen.rate(rate, ops)), final_reads
 end
 
--- It never reads, because not every system promises that its writes survive a failover. The keys are those of the
--- workloads, since a system may have to declare them.
+local write_name = supports "write" and "write" or supports "enqueue" and "enqueue" or supports "send" and "send"
+local last_value = 1000 -- above those of the other operations
+
+-- The keys are those of the workloads, since a system may have to declare them.
+local function next_write()
+  last_value = last_value + 1
+  if write_name == "send" then return { f = write_name, value = { { "send", "log1", last_value } } } end
+  return { f = write_name, key = write_name == "enqueue" and "queue" or "k0", value = last_value }
+end
+
+-- It never reads, because not every system promises that its writes survive a failover.
 local function writes()
-  local f = supports "write" and "write" or supports "enqueue" and "enqueue" or supports "send" and "send"
-  if not f then return basic { read = 1 } end
-  local count = 0
-  return generator { clients = 3, gen.rate(10, function()
-    count = count + 1
-    if f == "send" then return { f = f, value = { { "send", "log1", count } } } end
-    return { f = f, key = f == "enqueue" and "queue" or "k0", value = count }
-  end) }
+  return write_name and generator { clients = 3, gen.rate(10, next_write) } or basic { read = 1 }
 end
 
 local nemesis_is_done
@@ -91,7 +97,6 @@ local workloads = {
   serves = function() return basic { read = 1 } end,
   members = reads_during_nemesis,
   leader = function() return basic { read = 1 } end, -- not every system promises that writes survive the leader
-  keys = single_keys,
   cas = cas,
   delete = function() return basic { read = 2, write = 1, delete = 1 } end,
   append = function() return append(options()) end,
@@ -107,8 +112,8 @@ local workloads = {
 local services, sizes = target_facts().services, target_facts().sizes or { 3 }
 
 -- Returns the smallest size with a majority that survives a crash, or else the largest. A node may have to join.
-local function cluster_size()
-  local last = math.max(#sizes - (step == "members" and 1 or 0), 1)
+local function cluster_size(has_room)
+  local last = math.max(#sizes - (has_room and 1 or 0), 1)
   for i = 1, last do
     if sizes[i] >= 3 or i == last then return sizes[i] end
   end
@@ -142,36 +147,190 @@ local function leader_trial(service, size, promised_failover)
   end, wait + (promised_failover > 0 and wait or 0) + 2
 end
 
-local scenario = {
-  doc = "The step '" .. step .. "' of harrow target check.",
-  nodes = not services and cluster_size() or nil, spares = 0, time = STEP_SECONDS, settle = 60, min_ops = 1,
-  workload = workloads[step] and workloads[step]() or basic { read = 1, write = 1 },
-}
-
-if step == "cas" then
-  scenario.checks = { linearizable() }
-elseif step == "keys" then
-  scenario.checks, scenario.time = { linearizable() }, 10 * STEP_SECONDS -- the workload ends sooner
-elseif step == "tests" then
-  scenario.time = 5
-elseif step == "restart" and services then
+-- Kills a follower, or a node of each service, and starts it again. Returns the nemesis, or nil, and its time.
+local function restart_trial()
+  if not services then
+    return function(cluster)
+      sleep(1)
+      local node = cluster:leader() == cluster.size and 1 or cluster.size
+      cluster:kill(node)
+      sleep(1)
+      cluster:start_node(node)
+    end, RESTART_SECONDS
+  end
   local victims = restartable_services()
-  scenario.time = 2 + 2 * #victims
-  scenario.nemesis = victims[1] and function(cluster)
+  return victims[1] and function(cluster)
     for _, service in ipairs(victims) do
       sleep(1)
       cluster:during(process.kill(service.nodes[#service.nodes]), 1)
     end
+  end, 2 + 2 * #victims
+end
+
+-- The place is used twice, so a file that confuses its two nodes fails.
+local function members_trial()
+  local demand, learners, demotes = expect, supports("learners"), supports("demote")
+  return function(cluster)
+    local function change(what, request)
+      local outcome, reason = cluster["change"](cluster, request) -- by its name, all steps would need it
+      return demand(what .. " (" .. outcome .. (reason and reason ~= "" and ": " .. reason or "") .. ")",
+        outcome == "done")
+    end
+    local new = { cluster.size + 1 }
+    sleep(1)
+    local _ = change("a node joins", { add = new }) and change("it leaves", { remove = new })
+      and (not learners or change("a learner joins in its slot", { learners = new }))
+      and change("its slot gets a voter again", { add = new })
+      and (not demotes or change("that voter becomes a learner", { learners = new }))
+    nemesis_is_done = true
   end
+end
+
+local ways_to_stop = { kill = process.kill, pause = process.pause, partition = partition.isolate }
+local last_served = 0 -- in a shared run: the value of the latest write that has succeeded
+
+-- A shared run only shows that steps pass. So it ends at its first doubt, and the runs of the single steps say more.
+local function await(what, condition, seconds)
+  local deadline = now() + seconds
+  while not condition() do
+    if now() >= deadline then error("waited in vain until " .. what, 0) end
+    sleep(0.05)
+  end
+end
+
+-- Waits until all nodes run, and have applied what any of them has.
+local function await_nodes(cluster)
+  local goal = 0
+  for _, node in ipairs(cluster.nodes) do goal = math.max(goal, cluster:status(node).applied_index) end
+  for _, node in ipairs(cluster.nodes) do
+    await("all nodes have caught up", function()
+      local status = cluster:status(node)
+      return status.up and (status.applied_index >= goal or status.applied_index == 0)
+    end, PATIENCE_SECONDS)
+  end
+end
+
+-- No recovery may prolong the wait after the next fault.
+local function await_calm(cluster)
+  await_nodes(cluster)
+  local sent = last_value
+  await("a write succeeds", function() return last_served > sent and cluster:leader() end, PATIENCE_SECONDS)
+  sleep(0.5)
+end
+
+-- Each fault lasts only until another node has taken over.
+local function lose_leaders(cluster, names)
+  for _, name in ipairs(names) do
+    await_calm(cluster)
+    local old, sent = cluster:leader(), last_value
+    local fault = cluster:start(ways_to_stop[name](old))
+    local function has_successor() return (cluster:leader() or old) ~= old and last_served > sent end
+    await("another node serves", has_successor, failover)
+    cluster:stop(fault)
+  end
+  await_calm(cluster)
+end
+
+-- Returns the nemeses of the run "cluster" after its basics, in their order.
+local function later_trials()
+  local trials, names = {}, supports "restarts" and { "kill", "pause", "partition" } or { "pause", "partition" }
+  if failover > 0 then
+    trials[1] = function(cluster) lose_leaders(cluster, names) end
+  elseif seeks_leader then
+    trials[1] = leader_trial(nil, nil, 0)
+  end
+  trials[#trials + 1] = changes_members and members_trial() or nil
+  return trials
+end
+
+-- One client adds the elements 1, 2, 3 and so on, so each read has only one right answer.
+local function growing_set()
+  local ops = {}
+  for element = 1, supports "read" and supports "set-add" and SHARED_OPERATIONS // 2 or 0 do
+    ops[#ops + 1] = { f = "set-add", key = SET_KEY, value = element }
+    ops[#ops + 1] = { f = "read", key = SET_KEY }
+  end
+  return gen.rate(rate, ops)
+end
+
+local function reads_whole_set(history)
+  local added = 0
+  for op in history:ops { key = SET_KEY } do
+    if op.f ~= "read" then
+      added = added + 1
+    else
+      local seen = {}
+      for _, element in ipairs(type(op.result) == "table" and op.result or {}) do seen[element] = true end
+      for element = 1, added do
+        if not seen[element] or #op.result ~= added then return false, "a read of the set is wrong" end
+      end
+    end
+  end
+  return true
+end
+
+local function read_or_write()
+  last_value = last_value + 1
+  local f = write_name == "write" and last_value % 2 == 0 and "write" or "read"
+  return { f = f, key = "k" .. random(2), value = f == "write" and last_value or nil }
+end
+
+local function write_during_nemesis() return not nemesis_is_done and next_write() or nil end
+
+local function share_run(scenario)
+  local restart, restart_time = restart_trial()
+  local own_ops, final_reads, trials = {}, nil, {}
+  if step == "cluster" then
+    own_ops, trials = growing_set(), later_trials()
+  elseif supports "read" then
+    own_ops, final_reads = single_keys()
+  end
+
+  local phase = "start" -- then "restart" after the first success, "operations", and "trials"
+  local function enter(name) return function() phase = name end end
+  local function watch(g, ctx, event)
+    local has_failed = event.type == "info" or event.type == "fail" and event.f ~= "cas"
+    if has_failed and (phase == "start" or phase == "operations") then error("an operation has failed", 0) end
+    if event.type == "ok" and phase == "start" then phase = "restart" end
+    if event.type == "ok" and event.f == write_name then last_served = last_value end
+    return gen.update(g, ctx, event)
+  end
+  local first_ops = supports "read" and gen.time_limit(restart_time, gen.delay(1 / SHARED_RATE, read_or_write))
+  local writes_in_trials = gen.delay(1 / SHARED_RATE, write_during_nemesis)
+  scenario.workload = generator { clients = 1, final = final_reads, gen.on_update(watch, gen.phases(gen.sleep(idle),
+    first_ops or gen.sleep(restart_time), enter "operations", own_ops, enter "trials",
+    trials[1] and writes_in_trials or {})) }
+
+  if not supports "restarts" then restart = nil end
+  scenario.nemesis = (restart or trials[1]) and function(cluster)
+    sleep(idle)
+    if restart then restart(cluster) end
+    if trials[1] then await("the operations are done", function() return phase == "trials" end, math.huge) end
+    for _, trial in ipairs(trials) do trial(cluster) end
+    nemesis_is_done = true
+  end or nil
+
+  local has_room = not target_facts().sizes or sizes[#sizes] > cluster_size()
+  scenario.spares = not services and supports "membership" and has_room and 1 or 0
+  scenario.time, scenario.client = 600, { timeout = 1 } -- the workload ends sooner
+  scenario.checks = { step == "cluster" and check("whole set", reads_whole_set) or linearizable() }
+  return scenario
+end
+
+local scenario = {
+  doc = "The step '" .. step .. "' of harrow target check.",
+  nodes = not services and cluster_size(step == "members") or nil, spares = 0, time = STEP_SECONDS,
+  settle = PATIENCE_SECONDS, min_ops = 1,
+}
+if step == "basics" or step == "cluster" then return share_run(scenario) end
+scenario.workload = workloads[step] and workloads[step]() or basic { read = 1, write = 1 }
+
+if step == "cas" then
+  scenario.checks = { linearizable() }
+elseif step == "tests" then
+  scenario.time = 5
 elseif step == "restart" then
-  scenario.time = 4
-  scenario.nemesis = function(cluster)
-    sleep(1)
-    local node = cluster:leader() == cluster.size and 1 or cluster.size
-    cluster:kill(node)
-    sleep(1)
-    cluster:start_node(node)
-  end
+  scenario.nemesis, scenario.time = restart_trial()
 elseif step == "leader" and services then
   local trials, members, members_failover = {}, {}, 0
   local function add_trial(...)
@@ -195,33 +354,16 @@ elseif step == "failover" then
   -- If the leader is not known, a fault on each node in turn is sure to hit it.
   local knows_leader, outage = supports "leader" or supports "status", failover + math.min(failover, 5) + 3
   local rounds = knows_leader and 1 or tonumber(given "nodes") or scenario.nodes
-  local stop = ({ kill = process.kill, pause = process.pause, partition = partition.isolate })[lost_by]
   scenario.time, scenario.client, scenario.extra_reads = rounds * (outage + 5), { timeout = 1 }, false
   scenario.checks = { majority_serves { optional = true }, knows_leader and new_leader { optional = true } or nil }
   scenario.nemesis = function(cluster)
     for node = 1, rounds do
       sleep(4)
-      cluster:during(stop(knows_leader and "leader" or node), outage)
+      cluster:during(ways_to_stop[lost_by](knows_leader and "leader" or node), outage)
     end
   end
 elseif step == "members" then
-  local demand, learners, demotes = expect, supports("learners"), supports("demote")
-  scenario.spares, scenario.time = 1, 40
-  -- The place is used twice, so a file that confuses its two nodes fails.
-  scenario.nemesis = function(cluster)
-    local function change(what, request)
-      local outcome, reason = cluster["change"](cluster, request) -- by its name, all steps would need it
-      return demand(what .. " (" .. outcome .. (reason and reason ~= "" and ": " .. reason or "") .. ")",
-        outcome == "done")
-    end
-    local new = { cluster.size + 1 }
-    sleep(1)
-    local _ = change("a node joins", { add = new }) and change("it leaves", { remove = new })
-      and (not learners or change("a learner joins in its slot", { learners = new }))
-      and change("its slot gets a voter again", { add = new })
-      and (not demotes or change("that voter becomes a learner", { learners = new }))
-    nemesis_is_done = true
-  end
+  scenario.spares, scenario.time, scenario.nemesis = 1, 40, members_trial()
 end
 
 local nemesis = scenario.nemesis

@@ -18,6 +18,7 @@
 #define REPORTED_NS_MIN NS_PER_MS /* Linux delays a thread by less than this, too */
 
 #define FREE_CALLS 500000u /* of a node without a break, after which its calls are slowed down */
+#define FREE_REPEATS 5000u /* the same for the calls of a thread in a loop */
 #define SLOW_CALL_NS (50 * NS_PER_US)
 #define BREAK_NS (200 * NS_PER_US)
 
@@ -74,15 +75,29 @@ static bool hold_until(struct thread *t, enum wait_kind wait, struct deadline de
     return true;
 }
 
+/* Whether the thread has long made only the same few calls, with the same arguments. A program's start makes tens of
+ * thousands of calls, too, but keeps naming new files and sizes. */
+static bool repeats_its_calls(struct thread *t) {
+    struct pace *p = &t->schedule->pace;
+    uint64_t hash = hash_mix(hash_mix(hash_mix(t->call, t->args[0]), t->args[1]), t->args[2]);
+    for (size_t i = 0; i < RECENT_CALLS; i++)
+        if (p->recent_calls[i] == hash) return ++p->repeats > FREE_REPEATS;
+    p->recent_calls[p->new_calls++ % RECENT_CALLS] = hash;
+    p->repeats = 0;
+    return false;
+}
+
 /* The cost varies with the seed, so that seeds interleave busy threads differently. A loop whose calls succeed, such
- * as one that writes without end, is not polling and never skips. After FREE_CALLS, a higher cost lets it get
+ * as one that writes without end, is not polling and never skips. After a while, a higher cost lets it get
  * through a simulated second in 20,000 calls instead of a million. That slows down real work, so it is always
  * reported. */
 static uint64_t call_cost_ns(struct thread *t) {
     struct host_state *h = host_of(t);
     if (t->k->now_ns > h->last_call_ns + BREAK_NS) h->calls_in_a_row = 0;
     h->last_call_ns = t->k->now_ns;
-    if (++h->calls_in_a_row <= FREE_CALLS) return prng_between(&h->cost_prng, CALL_MIN_NS, CALL_MAX_NS);
+    bool loops = repeats_its_calls(t);
+    if (++h->calls_in_a_row <= (loops ? FREE_REPEATS : FREE_CALLS))
+        return prng_between(&h->cost_prng, CALL_MIN_NS, CALL_MAX_NS);
     report_delay(t, (struct delay){t->k->now_ns, SLOW_CALL_NS, SLOW_CALL_NS}, "it made calls without a break");
     return SLOW_CALL_NS;
 }
@@ -114,6 +129,7 @@ bool pace_before_call(struct thread *t) {
         t->deadline = (struct deadline){BASE_NEVER};
     } else if (t->wake && t->schedule->wait != WAIT_CLOCK &&
                t->k->now_ns > t->schedule->pace.waits_from_ns + BREAK_NS) {
+        t->schedule->pace.repeats = 0;
         t->schedule->pace.fruitless_calls = 0; /* it has really waited, so it no longer counts as polling */
         t->schedule->pace.can_block |= t->schedule->wait == WAIT_DESCRIPTORS;
     }

@@ -15,6 +15,7 @@
 
 #define MONOTONIC_START_NS (1000 * NS_PER_S) /* the uptime that programs see at time 0 */
 #define PROC_TICK_NS (10 * NS_PER_MS)        /* the unit of times in /proc, and of clock_t */
+constexpr size_t RECENT_CALLS = 16;          /* a loop with more different calls is taken for work */
 
 enum wait_kind {                   /* what ends a wait, besides its deadline and a signal */
                  WAIT_TIME,        /* nothing else */
@@ -60,10 +61,12 @@ struct thread_schedule {         /* it stays with the slot of a dead thread */
     uint64_t seen_runs; /* the host's `runs` when the wait began or ended */
 
     struct pace {
-        uint32_t fruitless_calls; /* since the thread last waited by itself, up to a limit */
-        bool was_fruitless;       /* its previous call */
-        bool can_block;           /* it has waited for descriptors before */
-        uint64_t sigactions;      /* calls of rt_sigaction in a row */
+        uint32_t fruitless_calls;                       /* since the thread last waited by itself, up to a limit */
+        bool was_fruitless;                             /* its previous call */
+        bool can_block;                                 /* it has waited for descriptors before */
+        uint64_t sigactions;                            /* calls of rt_sigaction in a row */
+        uint64_t recent_calls[RECENT_CALLS], new_calls; /* the hashes of the last different calls; a ring */
+        uint64_t repeats;                               /* calls in a row that were among them */
         uint64_t waits_from_ns;
         uint64_t seen_events, idle_from_ns; /* the host's `events`, and when they last changed */
         struct delay skipped;               /* since then */

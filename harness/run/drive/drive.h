@@ -235,7 +235,10 @@ struct runner {
     uint64_t wall_start_ns;
     uint64_t failed_fast_ns; /* when the main phase ends because an early check has failed, or 0 */
     uint64_t stopped_ns;     /* when `early_stop` ended the run, or 0 */
-    char shortage[256];      /* why the run has ended early, unless the user or --fail-fast has ended it; or "" */
+    bool failed_early;       /* this and the next two are for struct run_result */
+    struct trace_mark mark;
+    uint64_t start_calls;
+    char shortage[256]; /* why the run has ended early, unless the user or --fail-fast has ended it; or "" */
     enum halt halt;
     struct error failure;
 

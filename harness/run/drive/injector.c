@@ -43,6 +43,7 @@ static size_t add_to_journal(struct injector *in, const struct fault_spec *spec,
     ARRAY_ROOM(j->events, j->count, j->capacity);
     struct journal_event *e = &j->events[j->count];
     *e = (struct journal_event){*spec, spec->kind == FAULT_KINDS, world_now_ns(in->base.world), UINT64_MAX};
+    e->began_ns = e->at_ns;
     e->nemesis = in->base.nemesis;
     e->episode = in->base.episode;
     e->leader = leader;

@@ -179,8 +179,8 @@ static bool is_quiet(struct runner *r, struct repetition *x, uint64_t timeout_ns
     uint64_t from_ns = r->recovery->facts.idle.watch.from_ns;
     if (!timeout_ns) return true;
     x->goes_on = x->count >= LOOP_ROUNDS_MIN && x->last_ns > from_ns && settle_is_over(r, from_ns, x->last_ns);
-    return now_ns(r) >=
-           MAX(from_ns, x->last_ns) + (x->count ? QUIET_TIMEOUTS_AFTER_CHANGE : QUIET_TIMEOUTS) * timeout_ns;
+    uint64_t after_change_ns = x->count ? x->last_ns + QUIET_TIMEOUTS_AFTER_CHANGE * timeout_ns : 0;
+    return now_ns(r) >= MAX(from_ns + QUIET_TIMEOUTS * timeout_ns, after_change_ns);
 }
 
 static bool counts_snapshots(const struct runner *r) {

@@ -97,6 +97,8 @@ for name, load in pairs {
   snapshots = { reads = 1, deletes = true, keys = { 10, 40 }, operations = 1000 },
 } do loads[name] = extend(loads.usual, load) end
 
+local COLD_LOAD = 0.4 -- of the operations, for a slow start: the first ones of a JVM cost five times as much
+
 -- Leases and locks must outlast the change of the leader.
 local function workload_of(classic, unit)
   local row, ttl = choose(classic.workloads), math.max(8 * unit, 2)
@@ -141,11 +143,12 @@ function classics.plan(d, run)
   -- A proof that the limit was missed needs requests that fail after it. Afterwards, the faulty nodes get time to join.
   local outage, calm = data.rounded(1.25 * limit), 3 * unit + 0.5
   local length, load = calm + outage + (classic.lasts + 4) * unit, loads[classic.load or "usual"]
+  local operations = load.operations * (d:holds "slow_start" and COLD_LOAD or 1)
   local row, make = workload_of(classic, unit)
   run.workload, run.checks = extend(d:use(row), { make = make }), checks_of(d, classic, options)
   run.size, run.theme, run.twins, run.liars = { name = "classic", small = true, dense = not d.bundled }, "classic", 0, 0
   run.load = { clients = clients_of(d, classic, row.name, run.cluster.nodes), keys = choose(load.keys), time = length,
-    rate = math.ceil(math.min(load.operations / length, 60 / unit)), pinned = classic.pinned == true,
+    rate = math.ceil(math.min(operations / length, 60 / unit)), pinned = classic.pinned == true,
     sided = classic.pinned == "side", timeout = not d.bundled and client_timeout or nil, value_bytes = load.value_bytes,
     mix = { read = load.reads, write = 3, cas = supports "cas" and chance(0.5) and 1 or nil,
       delete = load.deletes and supports "delete" and 2 or nil } }

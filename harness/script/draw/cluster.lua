@@ -19,7 +19,8 @@ end
 -- Some bugs of a replicated log need a leader, its successor and a node that is away. A run costs about as much as it
 -- has nodes, so only the simple workloads, which test the log as well as any, often get that many.
 local function third_party_nodes(d, run)
-  local usual, fewest = odds("large", run.workload.simple and 0.4 or 0.06) and pick(4, 5, 5, 5, 5, 5, 5, 7) or 3, 1
+  local large = not run.workload.simple and 0.06 or d:holds "slow_start" and 0.15 or 0.4
+  local usual, fewest = odds("large", large) and pick(4, 5, 5, 5, 5, 5, 5, 7) or 3, 1
   if d.stated.sizes then return nearest(d.stated.sizes, usual) end
   local outline = nodes_of(usual)
   if outline and outline[1].kind == outline[usual].kind then return usual end

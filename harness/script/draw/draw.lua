@@ -15,6 +15,8 @@ local decide, words = core.decide, core.words
 local Draw = { decide = decide }
 Draw.__index = Draw
 
+local COLD_WEIGHT = 1 / 12 -- d:swarm spreads the weights widely, so this only halves the restarts
+
 local function pick(...) return choose { ... } end
 Draw.pick = pick
 
@@ -74,7 +76,8 @@ end
 function Draw:look_at_target()
   self.stated, self.forgets = target_facts(), supports "forgets"
   self:assume { durable = not self.forgets, application = self.stated.services ~= nil,
-    one_cluster = not self.stated.services, honest_bundled = self.bundled and not self.stated.byzantine }
+    slow_start = self.stated.slow_start == true, one_cluster = not self.stated.services,
+    honest_bundled = self.bundled and not self.stated.byzantine }
 end
 
 -- Reads a parameter such as faults=kill,cut or faults=-kill. Returns the set of the names that it asks for, or nil for
@@ -150,6 +153,12 @@ function Draw:weight(row)
     if self:holds(condition) then return weight end
   end
   return row.weight or 1
+end
+
+-- Returns the factor for the weight of a row in an episode. A node that starts slowly should mostly stay warm.
+function Draw:warmth(row)
+  local starts_node = row.crashes or row.may_crash or row.starts == "members"
+  return starts_node and self.conditions.slow_start and COLD_WEIGHT or 1
 end
 
 local function race(d, rows, weight_of)

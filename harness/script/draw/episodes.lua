@@ -11,6 +11,7 @@ local episodes = {}
 -- Times are in election timeouts.
 episodes.PATIENCE = 8
 local FEARED = 6 -- the factor for the weight of what the workload fears
+local EPISODES_ALIKE = 5 -- a run after a slow start stands for several seeds, so it gets new weights after so many
 local SHORTEST_MILD = 0.5 -- a shorter loss or delay would hit hardly any message
 
 -- Returns a time between the limits, such that each power of ten is equally likely.
@@ -60,6 +61,13 @@ end
 
 function episodes.can_strike(row) return row.make and not row.is_episode and row.name ~= "moment" end
 
+local function weigh_tables(plan)
+  local d = plan.d
+  plan.fault_weight = d:swarm("fault", plan.faults, function(row) return row.strikes or 1 end)
+  plan.situation_weight, plan.trigger_weight = d:swarm("situation", plan.situations), d:swarm("trigger", plan.triggers)
+  return plan
+end
+
 -- Returns the tables of one run, each with its weights, and what else its episodes share.
 function episodes.new_plan(d, x, faults, moments, fears, has_changes)
   d:assume { changes = d:holds "membership" }
@@ -70,11 +78,8 @@ function episodes.new_plan(d, x, faults, moments, fears, has_changes)
   Draw.refuse_if(#offered == 0, ("situations=%s needs other faults, or members=true"):format(given "situations"))
   if d:holds "maintains" then faults = { task, table.unpack(faults) } end
   local usable = where(triggers, function(row) return d:holds(row.needs) end)
-  return { d = d, x = x, moments = moments, fears = fears or {}, faults = faults, situations = offered,
-    triggers = usable,
-    fault_weight = d:swarm("fault", faults, function(row) return row.strikes or 1 end),
-    situation_weight = d:swarm("situation", offered),
-    trigger_weight = d:swarm("trigger", usable) }
+  return weigh_tables { d = d, x = x, moments = moments, fears = fears or {}, faults = faults, situations = offered,
+    triggers = usable }
 end
 
 -- A strike that `overlaps` the next episode is long, so that it is still there when that situation has been prepared.
@@ -87,7 +92,7 @@ local function draw_strike(plan, situation, overlaps)
     -- What a step has left on the disk matters only if the node goes no further.
     local fits = trigger.is_on_disk and (row.crashes or row.name == "disk") and 8
       or plan.fears[row.name] and FEARED or 1
-    return fits * plan.fault_weight(row)
+    return fits * plan.fault_weight(row) * d:warmth(row)
   end)
 
   local strike = decide("time", trigger.make, x, plan.moments)
@@ -108,11 +113,11 @@ end
 
 local function draw_situation(plan, rows, is_idle)
   local d, row = plan.d, plan.d:use(plan.d:choose("situation", rows, function(row)
-    return (plan.fears[row.name] and FEARED or 1) * plan.situation_weight(row)
+    return (plan.fears[row.name] and FEARED or 1) * plan.situation_weight(row) * plan.d:warmth(row)
   end))
   local episode, tasks = { situation = row.name, actor = row.actors and decide("actor", choose, row.actors) }, d:tasks()
   if row.away then
-    local absence = d:choose("absence", absences_for(d, row))
+    local absence = d:choose("absence", absences_for(d, row), function(one) return d:weight(one) * d:warmth(one) end)
     d.choices.faults[absence.name] = true
     episode.absence, episode.away = decide("form", absence.make), decide("away", spread, plan.x, table.unpack(row.away))
   end
@@ -146,6 +151,7 @@ end
 function episodes.draw(plan, count, options)
   local changes = where(plan.situations, function(row) return row.starts == "members" end)
   for i = 1, count do -- a run with membership changes has at least one
+    if plan.d:holds "slow_start" and i % EPISODES_ALIKE == 0 then decide("weights " .. i, weigh_tables, plan) end
     options[i] = decide("episode " .. i, draw_episode, plan, i == 1 and changes[1] and changes or plan.situations,
       i == count)
   end

@@ -22,6 +22,7 @@ end
 local function is_busy(d, run, load)
   if run.size.name ~= "short" or load.single_fault or run.workload.timed then return false end
   local is_costly = supports "client" or d.stated.prepares or run.cluster.timeout >= 2
+  if run.theme == "episodes" and d:holds "slow_start" then return odds("busy", 0.1) end -- it has many of them
   local usual = run.theme == "episodes" and 0.2 or 0.4
   return odds("busy", is_costly and 0.75 or run.workload.closed_loop and usual or 0.05)
 end

@@ -377,10 +377,16 @@ local function draw_request(d, faults, everyone, weight_of)
   return { situation = "request", service = service.selector, strikes = { strike } }
 end
 
+-- After a slow start, a run has episodes more often, and more of them.
+local function warm_factor(d) return d:holds "slow_start" and 2 or 1 end
+
 local function draw_episodes(d, faults, everyone, calm)
   local options = { after = calm, rest = { 0.2, 1 }, patience = 3, repeats = true, optional = true }
-  local weight_of = d:swarm("fault", faults)
-  for i = 1, EPISODES do options[i] = decide("episode " .. i, draw_request, d, faults, everyone, weight_of) end
+  local swarm = d:swarm("fault", faults)
+  local function weight_of(row) return swarm(row) * d:warmth(row) end
+  for i = 1, EPISODES * warm_factor(d) do
+    options[i] = decide("episode " .. i, draw_request, d, faults, everyone, weight_of)
+  end
   return { calls.episodes(options) }
 end
 
@@ -398,11 +404,13 @@ local function choose_faults(d, fixed_time, is_sparse)
   local faults = offer_faults(d, exposed)
   local long_faults = where(faults, function(row) return row.outlasts end)
   local has_episodes = param("episodes", not (is_sparse or given "outlast" or d.defaults.outlast)
-    and core.seed() > SEEDS_FOR_LINKS and Draw.odds("episodes", 0.3)) and #faults > 0
+    and core.seed() > SEEDS_FOR_LINKS and Draw.odds("episodes", 0.3 * warm_factor(d)))
+    and #faults > 0
   Draw.refuse_if(has_episodes and (given "outlast" or "0") ~= "0", "episodes=true and --set outlast exclude each other")
   local lease = choose_lease(d, fixed_time, #long_faults > 0 and not has_episodes)
   local long_fault = lease > 0 and d:choose("long fault", long_faults)
-  local time = fixed_time or long_fault and long_run_time(long_fault, lease) or is_sparse and SUITE_TIME or USUAL_TIME
+  local time = fixed_time or long_fault and long_run_time(long_fault, lease) or is_sparse and SUITE_TIME
+    or USUAL_TIME * (has_episodes and warm_factor(d) or 1)
 
   local calm = math.min(is_sparse and SUITE_CALM or CALM, time / 4)
   if has_episodes then return draw_episodes(d, faults, list_of(exposed), calm), time, settle_time(d, time) end

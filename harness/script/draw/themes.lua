@@ -29,6 +29,9 @@ function themes.choose_size(d, run)
   return d:use(d:choose("size", d:offered(sizes, "size")))
 end
 
+local WARM_WEIGHT = 6 -- the factor for episodes, which make the most of a slow start
+local WARM_EPISODES = 6 -- such a run has so many, and twice the usual number on top
+
 -- The key of --set with a theme's name asks for it, or excludes it. `lacks` is the error if it is impossible then.
 local rows = {
   { name = "storm", weight = 45, weight_if = { log_of_third_party = 22 } },
@@ -70,7 +73,7 @@ function themes.choose(d, run)
   local row = asked[1] or d:choose("theme", where(rows, function(row)
     return d:allows(row) and d:holds(row.usually) and not (row.fixes_members and run.wants_members)
       and given(row.name) ~= "false" and not (row.name == "episodes" and given "wait_for_ready" == "false")
-  end))
+  end), function(row) return d:weight(row) * (row.name == "episodes" and d:holds "slow_start" and WARM_WEIGHT or 1) end)
   refuse_if(asked[2], asked[2] and ("%s and --set %s exclude each other"):format(row.name, asked[2].name))
   refuse_if(not d:holds(row.needs), ("%s=%s needs %s"):format(row.name, given(row.name) or "true", row.lacks))
   refuse_if(row.fixes_members and run.wants_members, row.name .. " needs fixed members; use --set members=false")
@@ -99,6 +102,7 @@ local function times_of_episodes(d, run)
   -- The bugs of other workloads depend more on their own settings, of which each run has one set.
   local count = Draw.decide("episodes", choose,
     d.bundled and { 3, 5, 8 } or run.workload.simple and { 3, 5, 8, 12 } or { 2, 3, 4 })
+  if d:holds "slow_start" then count = WARM_EPISODES + 2 * count end
   run.load.time = 5 * count * timeout
   param("wait_for_ready", true)
   return { episodes = count, calm = run.workload.simple and timeout or 2 * timeout + 1, faulty = 16 * timeout,

@@ -164,9 +164,12 @@ function workloads.make(d, run, on_disk)
     return d:make("workload", run.workload, { is_sparse = d.stated.only_suites })
   end
 
-  -- A pinned client gets most requests refused, unless its node leads.
+  -- A pinned client gets most requests refused, unless its node leads. Nearly every run of episodes has some fault of a
+  -- disk, and lasts long, so it gets fewer writes for that.
+  local writes_per_timeout = run.theme == "episodes" and 10 or 20
   local least = d.bundled and (run.load.pinned and 100 or on_disk and 60)
-    or on_disk and run.size.name == "short" and run.workload.simple and 20 / math.max(run.cluster.timeout, 0.25)
+    or on_disk and run.size.name == "short" and run.workload.simple
+      and writes_per_timeout / math.max(run.cluster.timeout, 0.25)
   local wanted = math.ceil(math.max(run.load.rate, least or 0))
   local clients = param("clients", run.load.clients)
   local rate = param("rate", run.size.small and wanted or math.min(wanted, math.ceil(20000 / run.times.time)))

@@ -142,6 +142,7 @@ static void push_facts(lua_State *L, const struct target *t) {
     if (t->repaired_files) set_string(L, "repaired_files", t->repaired_files);
     if (target_byzantine_max(t, MEMBERS_MAX)) set_boolean(L, "byzantine", true);
     if (t->has_prepare) set_boolean(L, "prepares", true);
+    if (t->starts_slowly) set_boolean(L, "slow_start", true);
     if (!third_party_sizes(t->file)) return;
 
     lua_newtable(L);
@@ -201,8 +202,8 @@ static void push_service(lua_State *L, const struct target *t, uint32_t index) {
 
 /*| @function target_facts() -> table
  *| Returns what the target file declares. The table has `election_timeout`, `failover` and `recovery` in seconds,
- *| `repaired_files`, the lists `sizes` and `services`, `prepares` (true if the file has `prepare`), `byzantine` (true
- *| if it can tolerate Byzantine nodes), and `only_suites` (true if suites are the only load). Each
+ *| `repaired_files`, the lists `sizes` and `services`, `slow_start`, `prepares` (true if the file has `prepare`),
+ *| `byzantine` (true if it can tolerate Byzantine nodes), and `only_suites` (true if suites are the only load). Each
  *| may be nil.
  *| @example settle = 2 * (target_facts().recovery or 10) */
 static int describe_target(lua_State *L) {

@@ -14,6 +14,7 @@
 #include <sys/mman.h>
 
 #include "harness/search/explain/necessity.h"
+#include "reports/progress.h"
 #include "reports/reports.h"
 
 enum { FAULTS_TESTED = 10 };     /* of more faults, the earliest share one experiment */
@@ -36,6 +37,7 @@ struct contrast {
     struct pool pool;
     struct experiment experiments[FAULTS_TESTED + 1];
     uint32_t experiments_count;
+    uint32_t shrunk; /* mask of the experiments whose faults one run of `harrow shrink` lacked, and yet failed */
     struct neighbour *neighbours; /* shared with the workers */
     uint32_t count, started;
     bool stopped_early;
@@ -124,7 +126,8 @@ static void run_neighbour(void *ctx, uint64_t index, const volatile sig_atomic_t
 }
 
 static void count_report(void *ctx, const struct pool_report *r) {
-    ((struct contrast *)ctx)->pool.count--;
+    struct contrast *c = ctx;
+    progress_show("running variants of the failing run: %lu done", c->count - --c->pool.count);
 }
 
 static void add_neighbour(struct contrast *c, uint64_t branch_ns, uint32_t left_out, uint32_t timing) {
@@ -158,7 +161,12 @@ static struct tally tally(const struct contrast *c, uint32_t left_out, uint64_t 
     return t;
 }
 
+static bool is_settled_by_shrinking(const struct contrast *c, const struct experiment *x) {
+    return !(x->left_out & ~c->shrunk);
+}
+
 static struct run_counts counts_of(const struct contrast *c, const struct experiment *x) {
+    if (is_settled_by_shrinking(c, x)) return (struct run_counts){.without = {.tried = 1, .runs = 1, .failed = 1}};
     return (struct run_counts){tally(c, 0, x->control_ns), tally(c, x->left_out, x->start_ns),
                                tally(c, x->left_out, OTHER_SEED)};
 }
@@ -186,7 +194,8 @@ static uint64_t run_controls(struct contrast *c, uint64_t start_ns) {
  * so that each has some evidence if the time runs out. */
 static void run_experiments(struct contrast *c, struct experiment *first) {
     const struct experiment *end = c->experiments + c->experiments_count;
-    for (const struct experiment *x = first; x < end; x++) add_neighbour(c, x->start_ns, x->left_out, 0);
+    for (const struct experiment *x = first; x < end; x++)
+        if (!is_settled_by_shrinking(c, x)) add_neighbour(c, x->start_ns, x->left_out, 0);
     run_new_neighbours(c);
     for (struct experiment *x = first; x < end; x++)
         if (!fails_without(c, x)) x->control_ns = run_controls(c, x->start_ns);
@@ -201,11 +210,21 @@ static void run_experiments(struct contrast *c, struct experiment *first) {
     }
 }
 
-static void plan_experiments(struct contrast *c, uint32_t faults) {
+static bool were_removed(const struct contrast *c, uint32_t first, uint32_t end, const json_t *removed_faults) {
+    for (const struct fault_record *f = c->h->faults + first; f < c->h->faults + end; f++) {
+        size_t i = 0, count = json_array_size(removed_faults);
+        while (i < count && (uint64_t)json_integer_value(json_array_get(removed_faults, i)) != f->start_ns) i++;
+        if (i == count) return false;
+    }
+    return true;
+}
+
+static void plan_experiments(struct contrast *c, uint32_t faults, const json_t *removed_faults) {
     for (uint32_t first = 0, end; first < faults; first = end) {
         end = first == 0 && faults > FAULTS_TESTED ? faults - FAULTS_TESTED + 1 : first + 1;
         c->experiments[c->experiments_count] =
             (struct experiment){1u << c->experiments_count, first, end, c->h->faults[first].start_ns, UINT64_MAX};
+        c->shrunk |= (uint32_t)were_removed(c, first, end, removed_faults) << c->experiments_count;
         c->experiments_count++;
     }
 }
@@ -235,6 +254,7 @@ static json_t *experiment_json(const struct contrast *c, const struct experiment
     json_t *o =
         json_pack("{s:s, s:o, s:o, s:o, s:o}", "needed", answers[necessity_of(&e)], "without", tally_json(e.without),
                   "with", tally_json(e.with), "other_seeds", tally_json(e.other_seeds), "chance", chance);
+    if (is_settled_by_shrinking(c, x)) json_object_set_new(o, "shrunk", json_true());
     if (x->first == x->end) return o;
     const struct fault_record *f = &c->h->faults[x->first];
     uint64_t end_ns = c->h->faults[x->end - 1].end_ns;
@@ -302,6 +322,8 @@ static uint64_t failure_end_ns(const struct run_result *r, const struct history 
  *| `yes` at most once in 50 times, and `probably` at most once in 5 times. harrow can miss a lower rate of failure. To
  *| measure that rate, use `harrow test --without` with many seeds.
  *|
+ *| If you have shrunk the run before, the faults that shrinking has removed get `no` without further runs.
+ *|
  *| Another seed may have another leader. So if the fault hit the leader, those runs also lack any fault of the same
  *| kind that hits the leader in its place.
  *|
@@ -314,7 +336,8 @@ static uint64_t failure_end_ns(const struct run_result *r, const struct history 
  *| A delayed packet can make a node act on outdated information, which its log may not show. harrow therefore lists the
  *| packets that arrived around the time of the violation and took at least 0.1 s longer than their link's latency. */
 void contrast_write(const struct run_options *o, const struct run_result *r, const struct history *h,
-                    const struct observations *seen, struct pool pool, json_t *explanation) {
+                    const struct observations *seen, const json_t *removed_faults, struct pool pool,
+                    json_t *explanation) {
     uint64_t failure_ns = failure_end_ns(r, h);
     uint32_t faults = 0;
     while (faults < h->faults_count && h->faults[faults].start_ns <= failure_ns) faults++;
@@ -335,7 +358,7 @@ void contrast_write(const struct run_options *o, const struct run_result *r, con
     c.pool.on_report = count_report;
     c.pool.ctx = &c;
     log_contrast_open(&c.lines);
-    plan_experiments(&c, faults);
+    plan_experiments(&c, faults, removed_faults);
     run_experiments(&c, c.experiments);
     leave_out_together(&c);
     if (!c.experiments_count || c.experiments[c.experiments_count - 1].left_out == (1u << c.experiments_count) - 1)

@@ -45,4 +45,5 @@ json_t *traffic_json(const struct graph *g);
 
 /* Runs the neighbours in the pool, and adds "contrast", "lines", "late_packets" and "findings" to the explanation. */
 void contrast_write(const struct run_options *o, const struct run_result *r, const struct history *h,
-                    const struct observations *seen, struct pool pool, json_t *explanation);
+                    const struct observations *seen, const json_t *removed_faults, struct pool pool,
+                    json_t *explanation);

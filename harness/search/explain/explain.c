@@ -99,7 +99,8 @@ static json_t *time_json(const struct point *p) {
  *|   `failing` and `passing` neighbours, and the results of removing single `faults` or several `together`. Each result
  *|   has `needed`, the p-value `chance`, and the counts `runs` and `failed`, both `with` and `without` the fault. Its
  *|   `other_seeds` has these counts for the runs with other seeds, which also lack the fault. If harrow knows
- *|   it, a fault has the `role` of its nodes, `"leader"` or `"follower"`, and may have a `phrase` that names it by that
+ *|   it, a fault has the `role` of its nodes, `"leader"` or `"follower"`, and may have a `phrase` that names it by
+ *|   that. `shrunk` is true if the run without the fault is one that `harrow shrink` has found
  *| @option lines object[] = absent -- the suspicious log lines, each with `time`, `node`, `program`, `text`, `failing`
  *|   and `passing`
  *| @option filesystems object[] = absent -- for real processes: where the failure happens; see `filesystems-json`
@@ -157,7 +158,7 @@ void explain_for_report(const struct run_options *o, const struct run_result *r,
 }
 
 json_t *explain_failure(const struct run_options *o, const struct run_result *r, const struct history *h,
-                        const struct observations *seen, uint32_t jobs, uint64_t for_ns) {
+                        const struct observations *seen, const json_t *removed_faults, uint32_t jobs, uint64_t for_ns) {
     struct pool pool = {.jobs = jobs, .deadline_wall_ns = monotonic_ns() + for_ns};
     uint64_t runs = COMMAND_EVENTS_MAX / (r->events + 1), runs_min = 3 * INITIAL_POINTS * SEEDS_MIN;
     struct run_options fixed = options_to_repeat(*o, r);
@@ -165,13 +166,13 @@ json_t *explain_failure(const struct run_options *o, const struct run_result *r,
     if (!o->target->runs_in_process || is_statistical(&run_deciding_check(r)->diagnosis)) {
         json_t *x = build_explanation(o, r, h, 0, pool);
         json_object_set_new(x, "filesystems", filesystems_try(o, r, jobs, pool.deadline_wall_ns));
-        contrast_write(&fixed, r, h, seen, pool, x);
+        contrast_write(&fixed, r, h, seen, removed_faults, pool, x);
         return x;
     }
 
     /* The contrast comes first, because the curve may use up the time. */
     json_t *contrast = json_object();
-    if (outage_of(run_deciding_check(r), nullptr)) contrast_write(&fixed, r, h, seen, pool, contrast);
+    if (outage_of(run_deciding_check(r), nullptr)) contrast_write(&fixed, r, h, seen, removed_faults, pool, contrast);
     json_t *x = build_explanation(o, r, h, runs < runs_min ? runs_min : runs, pool);
     json_object_update_new(x, contrast);
     return x;

@@ -1,7 +1,6 @@
 /* Defines the edits of a plan. Every removal or simplification makes progress, so that shrinking terminates. */
-#include "harness/search/internal.h"
+#include "harness/search/shrink/edits.h"
 
-#define DECISECOND_NS (NS_PER_S / 10)
 #define PARTS_MAX 64u /* a long list is split into at most this many parts */
 
 enum { REMOVED = UINT8_MAX, FOUNDERS_MIN = 3 /* smaller clusters are special cases */ };
@@ -47,8 +46,7 @@ static bool renumber_event(struct journal_event *e, const uint8_t *numbers) {
     return (linked || event_nodes(e) || e->spec.of_clients) && !(e->moment[0] && e->moment_node == REMOVED);
 }
 
-/* Gives each endpoint its new number. The caller has changed the plan's size; `founders` is their former count. */
-static void renumber(struct plan *p, const uint8_t *numbers, uint32_t founders) {
+void plan_renumber(struct plan *p, const uint8_t *numbers, uint32_t founders) {
     struct regions before = p->world.regions;
     uint32_t events = p->events_count, now = plan_founders(p);
     for (uint32_t i = 0; i < NODES_MAX; i++)
@@ -71,7 +69,7 @@ static void remove_places(struct plan *p, uint32_t mask) {
     for (uint32_t i = 0; i < ENDPOINTS_MAX; i++) numbers[i] = mask >> i & 1 ? REMOVED : next++;
     p->world.nodes -= mask_count(mask);
     p->world.spares -= mask_count(mask >> founders);
-    renumber(p, numbers, founders);
+    plan_renumber(p, numbers, founders);
 }
 
 static uint32_t changed_places(const struct plan *p) {
@@ -128,7 +126,7 @@ static bool found_with_spare(struct plan *p, uint32_t n) {
     for (uint32_t i = 0; i < ENDPOINTS_MAX; i++)
         numbers[i] = (uint8_t)(i == place ? founders : i + (i >= founders && i < place));
     p->world.spares--;
-    renumber(p, numbers, founders);
+    plan_renumber(p, numbers, founders);
     return true;
 }
 
@@ -175,20 +173,23 @@ static uint32_t one_if_episodes(const struct plan *p) {
     return p->events_count && p->events[0].episode != p->events[p->events_count - 1].episode;
 }
 
-/* A run of episodes ends in the one that fails, or soon after. The earlier membership changes made its cluster. */
+/* A run of episodes ends in the one that fails, or soon after. */
+uint32_t plan_failing_episode(const struct plan *p) {
+    uint32_t last = 0;
+    for (const struct journal_event *e = p->events; e < plan_events_end(p); e++)
+        if (e->began_ns <= p->origin->violation_ns) last = e->episode;
+    return last;
+}
+
+/* The earlier membership changes have made its cluster, so they stay. */
 static bool keep_last_episode(struct plan *p, uint32_t n) {
-    uint32_t count = p->events_count, last = 0;
-    for (uint32_t i = 0; i < count; i++)
-        if (p->events[i].at_ns <= p->origin->violation_ns) last = p->events[i].episode;
+    uint32_t count = p->events_count, last = plan_failing_episode(p);
     p->events_count = 0;
     for (uint32_t i = 0; i < count; i++)
         if (p->events[i].episode == last || (p->events[i].episode < last && p->events[i].spec.kind == FAULT_MEMBERS))
             p->events[p->events_count++] = p->events[i];
     return p->events_count < count;
 }
-
-const struct edit edits_of_episodes[] = {{one_if_episodes, keep_last_episode}, {nullptr, nullptr}};
-const struct edit edits_of_nemeses[] = {{count_events, remove_nemesis}, {nullptr, nullptr}};
 
 static uint32_t count_setting_parts(const struct plan *p) {
     return count_list_parts(p->settings.count);
@@ -241,14 +242,8 @@ static uint64_t time_after_cut(uint64_t ns, uint64_t from_ns, uint64_t size_ns) 
     return ns <= from_ns ? ns : ns < from_ns + size_ns ? from_ns : ns - size_ns;
 }
 
-/* Removes a half, a quarter or an eighth of the run's time, with its faults and operations. The first two election
- * timeouts are kept, so that a leader can be elected. */
-static bool cut_time_span(struct plan *p, uint32_t n) {
-    uint64_t first_ns = 2 * p->world.election_timeout_ns;
-    if (p->time_ns <= first_ns || !p->has_timeline) return false;
-    uint32_t parts = 1u << (31 - __builtin_clz(n + 2)), ops = p->ops_count, events = p->events_count;
-    uint64_t size_ns = (p->time_ns - first_ns) / parts / DECISECOND_NS * DECISECOND_NS,
-             from_ns = first_ns + (n + 2 - parts) * size_ns;
+void plan_remove_time(struct plan *p, uint64_t from_ns, uint64_t size_ns) {
+    uint32_t ops = p->ops_count, events = p->events_count;
     p->ops_count = p->events_count = 0;
     for (uint32_t i = 0; i < ops; i++) {
         struct plan_op op = p->ops[i];
@@ -264,6 +259,17 @@ static bool cut_time_span(struct plan *p, uint32_t n) {
         if (e.lasts_ns) p->events[p->events_count++] = e;
     }
     p->time_ns -= size_ns;
+}
+
+/* Removes a half, a quarter or an eighth of the run's time, with its faults and operations. The first two election
+ * timeouts are kept, so that a leader can be elected. */
+static bool cut_time_span(struct plan *p, uint32_t n) {
+    uint64_t first_ns = 2 * p->world.election_timeout_ns;
+    if (p->time_ns <= first_ns || !p->has_timeline) return false;
+    uint32_t parts = 1u << (31 - __builtin_clz(n + 2));
+    uint64_t size_ns = (p->time_ns - first_ns) / parts / DECISECOND_NS * DECISECOND_NS,
+             from_ns = first_ns + (n + 2 - parts) * size_ns;
+    plan_remove_time(p, from_ns, size_ns);
     return size_ns >= 2 * DECISECOND_NS;
 }
 
@@ -304,20 +310,33 @@ static bool merge_events(struct plan *p, uint32_t n) {
     return true;
 }
 
-const struct edit edits_that_remove[] = {{eight_changes, shorten_run},
-                                         {eight_changes, use_stable_random},
-                                         {eight_changes, remove_regions},
-                                         {count_event_parts, remove_events},
-                                         {count_setting_parts, remove_target_settings},
-                                         {eight_changes, remove_op_class},
-                                         {count_op_parts, remove_ops},
-                                         {count_spare_edits, remove_spares},
-                                         {count_spare_edits, found_with_spare},
-                                         {count_founder_pairs, remove_founders},
-                                         {count_spans, cut_time_span},
-                                         {count_event_pairs, merge_events},
-                                         {eight_changes, remove_added_requests},
-                                         {nullptr, nullptr}};
+const struct edit edit_episodes = {one_if_episodes, keep_last_episode};
+const struct edit edit_nemeses = {count_events, remove_nemesis};
+const struct edit edit_events = {count_event_parts, remove_events};
+const struct edit edit_ops = {count_op_parts, remove_ops};
+const struct edit edit_end = {eight_changes, shorten_run};
+const struct edit edit_time_spans = {count_spans, cut_time_span};
+const struct edit edit_spares = {count_spare_edits, remove_spares};
+const struct edit edit_founders = {count_founder_pairs, remove_founders};
+const struct edit edit_regions = {eight_changes, remove_regions};
+const struct edit edit_target_settings = {count_setting_parts, remove_target_settings};
+
+const struct edit *const edits_that_remove[] = {
+    &edit_end,
+    &(const struct edit){eight_changes, use_stable_random},
+    &edit_regions,
+    &edit_events,
+    &edit_target_settings,
+    &(const struct edit){eight_changes, remove_op_class},
+    &edit_ops,
+    &edit_spares,
+    &(const struct edit){count_spare_edits, found_with_spare},
+    &edit_founders,
+    &edit_time_spans,
+    &(const struct edit){count_event_pairs, merge_events},
+    &(const struct edit){eight_changes, remove_added_requests},
+    nullptr,
+};
 
 static uint32_t count_reset_steps(const struct plan *p) {
     return plan_is_standalone(p) && !p->origin->liveness ? SETTINGS_COUNT : 0;
@@ -416,9 +435,14 @@ static bool round_times(struct plan *p, uint32_t n) {
     return changed;
 }
 
-const struct edit edits_that_simplify[] = {{count_reset_steps, reset_settings}, {eight_changes, renumber_clients},
-                                           {eight_changes, simplify_values},    {count_event_edits, simplify_event},
-                                           {count_roundings, round_times},      {nullptr, nullptr}};
+const struct edit edit_world_settings = {count_reset_steps, reset_settings};
+const struct edit edit_clients = {eight_changes, renumber_clients};
+const struct edit edit_values = {eight_changes, simplify_values};
+const struct edit edit_times = {count_roundings, round_times};
+
+const struct edit *const edits_that_simplify[] = {
+    &edit_world_settings, &edit_clients, &edit_values, &(const struct edit){count_event_edits, simplify_event},
+    &edit_times,          nullptr};
 
 static bool lengthen_run(struct plan *p, uint32_t n) {
     p->time_ns += DECISECOND_NS << n;
@@ -448,4 +472,5 @@ static bool add_ops(struct plan *p, uint32_t n) {
     return p->ops_count > before;
 }
 
-const struct edit edits_that_add[] = {{eight_changes, lengthen_run}, {count_added_ops, add_ops}, {nullptr, nullptr}};
+const struct edit *const edits_that_add[] = {&(const struct edit){eight_changes, lengthen_run},
+                                             &(const struct edit){count_added_ops, add_ops}, nullptr};

@@ -1,11 +1,10 @@
 /* Lists the forms that a shrunk failure can take as a regression test. The smallest run fits one schedule: it cuts off
  * n2 because n2 happened to lead, for just as long as the bug needs, and sends one read at the right moment. Each form
  * gives up some of that, so that other seeds can fail, too. regression.c measures which form does so best. */
-#include "harness/search/internal.h"
+#include "harness/search/shrink/edits.h"
 
 #include <sys/param.h>
 
-#define DECISECOND_NS (NS_PER_S / 10)
 #define ROUNDS 3u
 #define REPEATED_EVENTS_MAX 6u
 

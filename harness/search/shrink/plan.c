@@ -1,6 +1,8 @@
 /* Records a plan: the faults and operations of a run, as lists that can be edited and run again. */
 #include "harness/search/internal.h"
 
+#include <sys/param.h>
+
 #include "harness/replay/graph/graph.h"
 
 #define MESSAGES_MAX 200u /* each message becomes a fault, and at most FAULTS_MAX faults can be active */
@@ -40,6 +42,15 @@ static void copy_needed_sets(struct plan_origin *origin) {
     }
 }
 
+static void note_blame(struct plan_origin *origin, const struct check_result *check) {
+    origin->blamed = xcalloc(check->ops_count + 1, sizeof *origin->blamed);
+    origin->blamed_from_ns = check->has_period ? check->from_ns : origin->violation_ns;
+    for (uint32_t i = 0; i < check->ops_count; i++) {
+        origin->blamed[origin->blamed_count++] = check->ops[i];
+        origin->blamed_from_ns = MIN(origin->blamed_from_ns, origin->history->invoke_ns[check->ops[i]]);
+    }
+}
+
 int plan_record(const struct run_options *o, struct plan_origin *origin, struct plan *out, struct error *e) {
     struct journal journal = {};
     struct run_result result;
@@ -47,6 +58,7 @@ int plan_record(const struct run_options *o, struct plan_origin *origin, struct 
     origin->options.rundb = nullptr;
     struct run_options recorded = origin->options;
     recorded.journal = &journal;
+    recorded.early_verdict = o->target->runs_in_process ? EARLY_NONE : EARLY_NOTED;
     recorded.observers.shows_slow_start = false;
     recorded.observers.interrupts = repetition_interrupts(o);
     int failed = runner_run(origin->runner, &recorded, &result, e);
@@ -81,6 +93,8 @@ int plan_record(const struct run_options *o, struct plan_origin *origin, struct 
     origin->why = xstrdup(result.why);
     origin->events = result.events;
     origin->violation_ns = graph_failure_ns(&result, origin->history);
+    origin->fails_early = result.failed_early && !origin->liveness && origin->violation_ns < result.main_ns;
+    note_blame(origin, check);
     snprintf(origin->cause, sizeof origin->cause, "%s", result.cause);
     origin->options.cause = origin->has_other_causes ? origin->cause : nullptr;
     origin->options.test_file = nullptr;
@@ -106,6 +120,7 @@ void plan_origin_free(struct plan_origin *origin) {
     free(origin->check);
     free(origin->why);
     free(origin->sets);
+    free(origin->blamed);
     free(origin);
 }
 

@@ -1,9 +1,10 @@
 /* Makes a failing run smaller. It applies the edits of edits.c to the run's plan, and keeps an edit if the run still
- * fails for the same cause. An edit also changes the timing, so later rounds try each edit with more seeds.
+ * fails for the same cause. An edit also changes the timing, so later rounds try each edit with more seeds. Real
+ * programs get the few edits of likely_edits.c first, and the others only if the user grants more runs.
  *
  * The result does not depend on the number of workers or on the machine: the failing attempt with the lowest index
  * wins, effort is counted in runs, and the checks count work instead of time. Only a deadline changes that. */
-#include "harness/search/internal.h"
+#include "harness/search/shrink/edits.h"
 
 #include <sys/param.h>
 
@@ -34,10 +35,13 @@ struct search {
     struct error first_crash;
     struct plan best;
     struct pool_report result; /* the best plan's result; unknown_checks is estimated for a run without the bug */
+    bool skips_recovery;       /* of the attempts that have not failed by then */
+    json_t *removed_faults;    /* as in struct shrunk */
     bool deciding;             /* if true, an edit is kept only if it gives an unknown check a verdict */
     /* A round tries the changes of `edit` listed in `numbers`: first with the best plan's seed, then with others. */
     const struct edit *edit;
     uint32_t *numbers, count;
+    uint32_t count_max; /* the most changes that a round tries */
     struct pool_report lowest;
     struct pool_totals round; /* of the runs that have ended in this round */
 };
@@ -71,7 +75,9 @@ static void run_attempt(void *ctx, uint64_t index, const volatile sig_atomic_t *
     struct buffer text = {};
     struct plan p = candidate_plan(s, index);
     struct run_options o = plan_write(&p, &text);
+    if (s->skips_recovery) o.early_verdict = EARLY_DECISIVE;
     const struct history *h = worker_run(nullptr, &o, o.seed, interrupted, out, nullptr);
+    o.early_verdict = EARLY_NONE;
     bool same = out->verdict == VERDICT_INVALID && strcmp(out->cause, s->cause) == 0;
     if (same && s->expensive) out->end_ns = graph_failure_ns(worker_last_result(), h) + SLACK_NS;
     if (same) find_unknown_checks(&p, o, interrupted, out);
@@ -121,6 +127,11 @@ static bool is_past_deadline(const struct search *s) {
  *| the limit. On a terminal, the progress line estimates how long it will take to reach the limit. The result is the
  *| same on every machine and with any `-j`.
  *|
+ *| For a third-party system, harrow tries the likely answers, which mostly takes 15 to 40 runs. It cuts the run off
+ *| after the failure. It keeps only the faults that `harrow explain` has not ruled out, those that overlap the blamed
+ *| operations, or those of the failing episode. Then it keeps only the blamed operations, and tries to remove each
+ *| remaining fault. With `--runs`, it goes on with all other edits.
+ *|
  *| `harrow shrink --for 2m` sets a time limit, and so does the `--for` of a hunt. At that limit, or when you press
  *| Ctrl-C, harrow writes the smallest scenario so far and stores a run of it. Shrink that run to continue. harrow runs
  *| the failure once before it starts and once to store the result, and the time limit does not interrupt these two
@@ -141,6 +152,16 @@ static uint64_t affordable_runs(const struct search *s) {
     return interrupt_count || is_past_deadline(s) ? 0 : runs < events ? runs : events;
 }
 
+static void describe_best(const struct search *s, struct shrunk *out);
+
+static void announce_best(const struct search *s) {
+    struct shrunk so_far = {};
+    if (!s->expensive || !s->how->on_smaller) return;
+    describe_best(s, &so_far);
+    s->how->on_smaller(s->how->ctx, &so_far);
+    buffer_free(&so_far.text);
+}
+
 /* Tries the changes of one edit, starting with number *next. Returns true if it kept a change. */
 static bool try_round(struct search *s, const struct edit *edit, uint32_t *next, uint32_t seeds) {
     uint32_t all = edit->count(&s->best);
@@ -148,7 +169,7 @@ static bool try_round(struct search *s, const struct edit *edit, uint32_t *next,
     s->edit = edit;
     s->numbers = xrealloc(s->numbers, (all + 1) * sizeof *s->numbers);
     s->count = 0;
-    for (uint32_t n = *next; n < all && s->count <= affordable; n++) {
+    for (uint32_t n = *next; n < all && s->count <= affordable && s->count < s->count_max; n++) {
         struct plan p = plan_copy(&s->best);
         if (edit->apply(&p, n)) s->numbers[s->count++] = n;
         plan_free(&p);
@@ -182,6 +203,7 @@ static bool try_round(struct search *s, const struct edit *edit, uint32_t *next,
         *next = s->numbers[s->lowest.index % s->count];
     }
     s->spent.runs += runs;
+    if (kept && s->best.has_timeline) announce_best(s);
     return kept;
 }
 
@@ -195,10 +217,16 @@ static bool try_edit(struct search *s, const struct edit *edit, uint32_t *next, 
     return true;
 }
 
-static bool try_edit_list(struct search *s, const struct edit *edits, uint32_t seeds) {
+/* Makes as many changes of the edit as it can. Returns whether it has made any. */
+static bool exhaust_edit(struct search *s, const struct edit *edit, uint32_t seeds) {
     bool progress = false;
-    for (const struct edit *edit = edits; edit->count; edit++)
-        for (uint32_t next = 0; try_edit(s, edit, &next, seeds);) progress = true;
+    for (uint32_t next = 0; try_edit(s, edit, &next, seeds);) progress = true;
+    return progress;
+}
+
+static bool try_edit_list(struct search *s, const struct edit *const *edits, uint32_t seeds) {
+    bool progress = false;
+    for (; *edits; edits++) progress |= exhaust_edit(s, *edits, seeds);
     return progress;
 }
 
@@ -215,13 +243,17 @@ static bool change_nothing(struct plan *p, uint32_t n) {
     return true;
 }
 
-/* Runs the best plan unchanged, and returns true if it fails for the same cause. Unknown checks are allowed here. */
-static bool best_plan_fails(struct search *s, uint32_t seeds) {
+/* Makes one change to a plan that has not run yet, so any unknown checks are allowed. Returns whether one fails. */
+static bool try_first_change(struct search *s, const struct edit *edit, uint32_t seeds) {
     uint64_t unknown_checks = s->result.unknown_checks;
     s->result.unknown_checks = UINT64_MAX;
-    if (try_edit(s, &(struct edit){one_change, change_nothing}, &(uint32_t){}, seeds)) return true;
+    if (try_edit(s, edit, &(uint32_t){}, seeds)) return true;
     s->result.unknown_checks = unknown_checks;
     return false;
+}
+
+static bool best_plan_fails(struct search *s, uint32_t seeds) {
+    return try_first_change(s, &(struct edit){one_change, change_nothing}, seeds);
 }
 
 /* Makes all further runs cheaper. With the original workload and nemeses, the trial is the same run up to the cut. */
@@ -251,8 +283,8 @@ static void find_failing_plan(struct search *s, uint32_t seeds) {
 
 static void resolve_unknown_checks(struct search *s, uint32_t seeds) {
     s->deciding = true;
-    for (const struct edit *edit = edits_that_add; edit->count; edit++)
-        for (uint32_t next = 0; s->result.unknown_checks && try_edit(s, edit, &next, seeds);) next = 0;
+    for (const struct edit *const *edit = edits_that_add; *edit; edit++)
+        for (uint32_t next = 0; s->result.unknown_checks && try_edit(s, *edit, &next, seeds);) next = 0;
     s->deciding = false;
 }
 
@@ -273,13 +305,70 @@ static void use_per_message_faults(struct search *s) {
     s->result = result;
 }
 
+/* Tries the lists at once, cut off after the violation: first with only the likely faults, and then with all. */
+static bool guess_failing_plan(struct search *s) {
+    struct plan whole = plan_copy(&s->best);
+    (void)plan_cut_after(&s->best, whole.origin->violation_ns + SLACK_NS);
+    bool fails = try_first_change(s, &edit_to_likely_faults, 1) || best_plan_fails(s, 1);
+    plan_free(fails ? &whole : &s->best);
+    if (!fails) s->best = whole;
+    return fails;
+}
+
+static json_t *list_removed_faults(const struct plan *original, const struct plan *p) {
+    json_t *times = json_array();
+    for (const struct journal_event *e = original->events; p->has_timeline && e < plan_events_end(original); e++) {
+        const struct journal_event *kept = p->events;
+        while (kept < plan_events_end(p) && kept->began_ns != e->began_ns) kept++;
+        if (kept == plan_events_end(p)) json_array_append_new(times, json_integer((json_int_t)e->began_ns));
+    }
+    return times;
+}
+
+/* The other edits change the timing, so a fault that seemed needed before them gets a second try. */
+static void try_likely_edits(struct search *s) {
+    struct plan original = plan_copy(&s->best);
+    s->skips_recovery = original.origin->fails_early;
+    if (!guess_failing_plan(s)) {
+        s->skips_recovery = false;
+        cut_after_violation(s);
+        find_failing_plan(s, 2);
+        exhaust_edit(s, &edit_episodes, 2);
+    }
+
+    bool may_lose_fault = false;
+    for (const struct likely_edit *row = likely_edits; row->edit; row++) {
+        s->count_max = row->misses_max;
+        may_lose_fault = exhaust_edit(s, row->edit, 1) || (may_lose_fault && row->edit != &edit_events);
+    }
+    s->count_max = UINT32_MAX;
+    s->skips_recovery = false;
+    if (may_lose_fault) exhaust_edit(s, &edit_events, 1);
+
+    if (!s->removed_faults) s->removed_faults = list_removed_faults(&original, &s->best);
+    plan_free(&original);
+}
+
+static bool tries_only_likely(const struct search *s) {
+    return s->expensive && !s->how->runs_max;
+}
+
 static void run_search_stages(struct search *s, bool shorten_only) {
     bool expensive = s->expensive;
-    s->budget_sixths = shorten_only ? 2 : 4;
-    if (expensive) cut_after_violation(s);
-    find_failing_plan(s, expensive ? 2 : 16);
-    try_edit_list(s, edits_of_episodes, expensive ? 2 : 16);
-    if (expensive) try_edit_list(s, edits_of_nemeses, 1);
+    s->count_max = UINT32_MAX;
+    s->budget_sixths = shorten_only ? 2 : tries_only_likely(s) ? 5 : 4;
+    if (expensive) {
+        try_likely_edits(s);
+    } else {
+        find_failing_plan(s, 16);
+        exhaust_edit(s, &edit_episodes, 16);
+    }
+    if (tries_only_likely(s)) {
+        s->budget_sixths = 6;
+        resolve_unknown_checks(s, 1);
+        return;
+    }
+
     for (uint32_t seeds = 1; seeds <= (expensive || shorten_only ? 1 : 64); seeds *= 4) apply_removals(s, seeds);
     if (shorten_only) return;
     s->budget_sixths = 5;
@@ -313,10 +402,9 @@ static void run_search_stages(struct search *s, bool shorten_only) {
  *| @option filesystems object[] -- null, or where the failure happens; see `filesystems-json`
  *| @option undecided string -- a check that may stay unknown after the bug is fixed, or null
  *| @option version string -- the release of harrow */
-static void fill_shrink_result(const struct search *s, const struct run_options *o, struct shrunk *out) {
+static void describe_best(const struct search *s, struct shrunk *out) {
     const struct plan *p = &s->best;
-    out->plan = xmalloc(sizeof *out->plan);
-    *out->plan = plan_copy(p);
+    const struct run_options *o = &p->origin->options;
     out->cause = p->origin->cause;
     out->nodes = plan_founders(p);
     out->ops = s->result.ops;
@@ -327,6 +415,7 @@ static void fill_shrink_result(const struct search *s, const struct run_options 
     out->first_crash = s->first_crash;
     out->stopped_early = s->stopped_early;
     out->out_of_time = s->out_of_time;
+    out->tried_only_likely = tries_only_likely(s);
     snprintf(out->undecided, sizeof out->undecided, "%s", s->result.unknown_checks ? s->result.undecided : "");
     buffer_printf(&out->text, "-- Found by harrow%s%s:\n-- %.*s\n", *o->mutant ? " with the mutant " : "", o->mutant,
                   (int)strcspn(s->result.why, "\r\n"), s->result.why);
@@ -344,12 +433,15 @@ static int record_and_search(struct search *s, const struct run_options *o, bool
     if (failed) {
         plan_origin_free(origin);
     } else {
+        origin->explanation = s->removed_faults ? nullptr : s->how->explanation; /* a second search has other times */
         s->cause = origin->cause;
         s->result = (struct pool_report){.ops = origin->history->count, .events = origin->events};
         snprintf(s->result.why, sizeof s->result.why, "%s", origin->why);
         *again = *again && origin->history->count > PLAN_OPS_MAX;
         run_search_stages(s, *again);
-        fill_shrink_result(s, o, out);
+        describe_best(s, out);
+        out->plan = xmalloc(sizeof *out->plan);
+        *out->plan = plan_copy(&s->best);
     }
     plan_free(&s->best);
     return failed;
@@ -357,6 +449,7 @@ static int record_and_search(struct search *s, const struct run_options *o, bool
 
 void shrunk_free(struct shrunk *s) {
     buffer_free(&s->text);
+    json_decref(s->removed_faults);
     if (!s->plan) return;
     plan_origin_free((struct plan_origin *)(uintptr_t)s->plan->origin);
     plan_free(s->plan);
@@ -388,6 +481,8 @@ int shrink(const struct run_options *o, const struct shrink_options *how, struct
             shrunk_free(&shorter);
         }
     }
+    if (failed) json_decref(s.removed_faults);
+    out->removed_faults = failed ? nullptr : s.removed_faults;
     out->interrupted = failed == PLAN_INTERRUPTED;
     out->passes_now = failed == PLAN_RUN_PASSES;
     checks_use_work_clock(false);

@@ -16,12 +16,12 @@
 #include "targets/node/catalogue.h"
 
 #define EXERCISES_BYTES (16u << 20) /* for about 250,000 checks and parts of all tests */
+#define CAUSES_BYTES (1u << 20)     /* for about 5,000 causes */
 #define SKIPPED_FAULTS "the faults that --without skips"
 #define SEEDS_LOADED_MAX 100u /* before a scenario is left out; --for has endless seeds */
 #define USUAL_NODES_MIN 3u    /* the built-in nemeses count on a majority and a minority */
 #define TEST_WEIGHT_MAX 4u
 #define SHORT_RUN_S 3.0           /* of real time; a user who has pressed ^C can wait this long */
-#define REPORTS_MAX 10u           /* of a regression test, or with --for; later failures are only listed */
 #define TIMED_BROKEN_RUNS_MAX 10u /* with --for, a test stops after this many refused or crashed runs */
 
 static struct test *add_test(struct suite *s, const char *file, const char *error) {
@@ -404,6 +404,7 @@ void suite_free(struct suite *s) {
     free(s->tests);
     arena_free(&s->memory);
     tally_free(s->exercises);
+    tally_free(s->stored_causes);
     if (s->progress) munmap(s->progress, (s->capacity + 1) * sizeof *s->progress);
 }
 
@@ -465,6 +466,20 @@ static void store_failure(const struct suite *s, struct run_options o, const vol
     if (stored.verdict == VERDICT_INVALID) memcpy(failure->run, stored.run, sizeof failure->run);
 }
 
+/* Each cause gets the stored run of its lowest seed. Another seed is stored only if it has ended before that one. */
+static void store_if_first(const struct suite *s, struct run_options o, uint64_t index,
+                           const volatile sig_atomic_t *interrupted, struct pool_report *failure) {
+    struct pool_report violation;
+    char cause[CAUSE_BYTES] = "";
+    bool is_first = false;
+    for (size_t i = 0; report_violation(failure, i, &violation); i++) {
+        if (!tally_is_lowest(s->stored_causes, (uint32_t)(index >> 32), violation.cause, (uint32_t)index)) continue;
+        if (!is_first && i > 0) o.cause = memcpy(cause, violation.cause, sizeof cause);
+        is_first = true;
+    }
+    if (is_first) store_failure(s, o, interrupted, failure);
+}
+
 static void count_last_run(const struct suite *s, uint32_t test) {
     json_t *detail =
         s->batch.shard ? s->batch.shard->detail = json_pack("{s:[], s:[]}", "exercises", "limits") : nullptr;
@@ -488,9 +503,7 @@ static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *int
     if (out->measured) baseline_share_run(t, (uint32_t)index, &measured);
     /* Count the time before the report is written. Otherwise, a failing test would get fewer seeds. */
     t->progress->spent_ns += monotonic_ns() - start_ns;
-    bool needs_report = s->stores && !o.report && outcome_of(t, out) == OUTCOME_INVALID;
-    bool has_many = s->batch.for_ns || t->regression.cause;
-    if (needs_report && (!has_many || t->progress->reports++ < REPORTS_MAX)) store_failure(s, o, interrupted, out);
+    if (s->stores && !o.report && outcome_of(t, out) == OUTCOME_INVALID) store_if_first(s, o, index, interrupted, out);
     if (s->stores && out->measured) worker_store_for_notes(s->batch.claimed_notes, s->batch.store, o, interrupted, out);
     t->progress->running--;
 }
@@ -582,7 +595,7 @@ static void leave_out_refused(struct suite *s) {
  *| How a suite divides the time of `--for`, and how it reacts to signals.
  *|
  *| `--for 10m` runs as many seeds as fit into ten minutes, and lets the last runs finish. Each scenario is then one
- *| JUnit test case. Only the first ten failures of a scenario are stored.
+ *| JUnit test case.
  *|
  *| Scenarios that have failed before get more of the time: twice as much after one failure, three times as much after
  *| two, and at most four times as much. harrow finds these failures in the run database, so keep the `--out` directory
@@ -605,6 +618,7 @@ int suite_run(struct suite *s) {
                      .restore = restore_seed,
                      .ctx = s};
     s->exercises = tally_new(EXERCISES_BYTES);
+    s->stored_causes = tally_new(CAUSES_BYTES);
     s->progress = shared_calloc((s->capacity + 1) * sizeof *s->progress);
     for (size_t i = 0; i < s->count; i++) {
         s->tests[i]->progress = &s->progress[i];

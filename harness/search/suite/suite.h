@@ -36,7 +36,7 @@ struct seed_result {
 };
 
 struct test_progress { /* the counters of a test, in memory that is shared with the workers */
-    _Atomic uint64_t started, running, spent_ns, reports;
+    _Atomic uint64_t started, running, spent_ns;
     _Atomic bool closed; /* the workers must start no more seeds of this test */
 };
 
@@ -97,7 +97,8 @@ struct suite {
     size_t count, capacity;
     struct test_progress *progress; /* of each test */
     struct tally *exercises;
-    int limits_pipe[2]; /* see margins.c */
+    struct tally *stored_causes; /* by test: the lowest seed of each cause that has a stored run */
+    int limits_pipe[2];          /* see margins.c */
     json_t *baseline;
     uint64_t compared, recorded; /* how many tests were compared with the baseline, and recorded in it */
     uint64_t outdated;           /* tests whose metrics have all been corrected since the baseline */

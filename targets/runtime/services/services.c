@@ -41,7 +41,7 @@ static const char *const application_fields[] = {
     "doc",         "services",      "settings",  "open",   "close",    "operations",       "client",     "tests",
     "promises",    "lacks",         "install",   "upkeep", "known",    "coverage",         "failover",   "recovery",
     "start_limit", "compute_limit", "checksums", "ports",  "warnings", "allowed_failures", "uses_names", "routes",
-    "secrets",     "steps"};
+    "secrets",     "steps",         "slow_start"};
 
 struct service_table {
     struct third_party_service service; /* first, since the rows without a member get the whole struct */

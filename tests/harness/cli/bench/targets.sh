@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The metrics of `harrow bench third-party` and `harrow bench local` are complete and consistent. Their values
+# The metrics of `harrow bench third-party`, `frozen` and `local` are complete and consistent. Their values
 # depend on the machine.
 # Tier: nightly real-time
 # shellcheck source=tests/program.bash
@@ -25,6 +25,9 @@ holds "third-party: each rate is measured in both worlds" \
     'keys == ["rate_10", "rate_100"] and all(.sim_cpu_s > 0 and .local_cpu_s > 0)'
 
 can "bench local" etcd || finish
+
+run bench frozen --json
+holds "frozen: each scenario has its time" 'keys == ["busy", "idle", "restarts", "slow-disk"] and all(.cpu_s > 0)'
 
 # The last two cases write a million keys, which takes minutes. So the test interrupts the benchmark there.
 mkfifo progress.fifo

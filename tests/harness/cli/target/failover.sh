@@ -49,6 +49,15 @@ expect_measured "the advice is for the kill" '{"kill":6,"pause":2,"partition":2}
 check_standby 1 4 2 'lacks = { "restarts" },'
 expect_measured "a node that cannot restart is not killed" '{"pause":4,"partition":2}'
 
+# standby.py takes no writes, so each of its faults has a run of its own. A follower of etcd waits for one to two
+# election timeouts, and a tie takes as long again.
+if can "the failovers in one run" etcd; then
+    run target check etcd:election=2000:heartbeat=200 --world sim --json --out shared
+    expect_json "etcd's failovers follow its election timeout" 0 \
+        '.steps[] | select(.step == "failover").seconds | length == 3 and all(. > 1.7 and . < 8)'
+    expect_same "and need no run beside the shared ones and that of txn" "$(find shared -name 'steps-*' | wc -l)" 3
+fi
+
 check_standby 1 2 8 'failover = 5,'
 expect_same "a declared limit must hold for each fault" '1 failed true' \
     "$status $(jq -r '.steps[-1] | "\(.outcome) \(.replay | contains("lost_by=partition"))"' out.txt)"

@@ -106,7 +106,7 @@ END
 { cat planted.lua && echo 'return t'; } >keys.lua
 run target check keys.lua --world sim --out few
 expect_said "the operations on single keys pass" 0 '^ok +write ' '^ok +cas ' '^ok +delete ' '^ok +append ' '^ok +add '
-expect_same "in one run, beside those of the steps serves and repeats" "$(find few -type d -name 'steps-*' | wc -l)" 4
+expect_same "all steps take two runs" "$(find few -type d -name 'steps-*' | wc -l)" 2
 for operation in write cas delete append add; do
     { cat planted.lua && echo "t.operations.$operation = function() return ok() end; return t"; } >keys.lua
     fails_at "$operation" '' keys.lua --world sim
@@ -119,6 +119,20 @@ t.operations.cas, t.operations.append, t.operations.add = nil, nil, nil
 return t
 END
 fails_at write 'linearizable' keys.lua --world sim # the nodes do not replicate
+for keeps in true 'value ~= 5'; do
+    { cat planted.lua && cat <<END; } >set.lua
+t.operations["set-add"] = function(_, key, value)
+  values[key] = values[key] or {}
+  if $keeps then table.insert(values[key], value) end
+  return ok()
+end
+return t
+END
+    [ "$keeps" = true ] || break
+    run target check set.lua --world sim --out sets
+    expect_same "a set needs no further run" '0 2' "$status $(find sets -type d -name 'steps-*' | wc -l)"
+done
+fails_at set-add '' set.lua --world sim
 [ "${1:-}" = check-all ] || finish
 
 planted cas 'linearizable' 't.operations.cas = function(_, key, _, new) values[key] = new; return ok() end'
