@@ -3,6 +3,7 @@
 #include "harness/cli/cli.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/clock.h"
 #include "harness/run/drive/conceal.h"
@@ -10,7 +11,8 @@
 
 #define SHRUNK_FILE "shrunk.lua"
 #define REMOVED_FAULTS_FILE "removed-faults.json" /* what shrinking tells `harrow explain` */
-#define PRINTED_SCENARIO_BYTES_MAX 4096u          /* a larger scenario is not printed */
+#define EXPLAIN_NS_DEFAULT (300 * NS_PER_S)
+#define PRINTED_SCENARIO_BYTES_MAX 4096u /* a larger scenario is not printed */
 
 void print_followed_cause(const struct cli *c, const struct check_result *checks, size_t count, const char *cause,
                           const char *run) {
@@ -233,6 +235,15 @@ int cli_shrink(const struct cli *c, const struct run_options *o, const char *fol
     if (s.interrupted) fprintf(cli_out(c), "note     shrinking was interrupted while it repeated the failing run\n");
     if (failed) return s.interrupted ? 0 : -1;
 
+    if (s.is_unchanged && s.out_of_time && !o->target->runs_in_process && !c->given[OPTION_WRITE]) {
+        fprintf(cli_out(c),
+                "note     --for ended before shrinking had removed anything; give `harrow shrink` more time\n");
+        *out = shrunk_json(&s, &stored, nullptr);
+        json_object_update_new(*out, json_pack("{s:n, s:n, s:n, s:n}", "filesystems", "file", "replay", "test"));
+        shrunk_free(&s);
+        return 0;
+    }
+
     if (o->cause && strcmp(s.cause, o->cause) != 0)
         print_fitted(cli_out(c), "note     the run no longer has its stored cause, so harrow kept this one: %s\n",
                      cause_label(s.cause).text);
@@ -330,15 +341,27 @@ static void print_opening(const struct cli *c, const struct replay *r, const str
     if (is_described) print_followed_cause(c, r->checks, r->checks_count, r->options.cause, nullptr);
 }
 
+static json_int_t runs_of(const json_t *explanation) {
+    const json_t *x = json_object_get(explanation, "contrast");
+    return json_integer_at(x, "failing") + json_integer_at(x, "passing") + json_integer_at(x, "other_seeds");
+}
+
+/* An explanation that has run out of time must not replace one with more evidence. */
+static bool has_better_explanation(const struct replay *r, const struct run_result *result, const json_t *x) {
+    json_t *earlier = load_earlier_result(r->folder, EXPLANATION_FILE, result->cause);
+    bool is_better = json_true_at(json_object_get(x, "contrast"), "stopped_early") && runs_of(earlier) > runs_of(x);
+    json_decref(earlier);
+    return is_better;
+}
+
 static int explain_and_print(struct cli *c, const struct replay *r, const struct run_result *result,
-                             const struct history *h, const struct observations *seen) {
+                             const struct history *h, const struct observations *seen, uint64_t for_ns) {
     struct error e = {}, warning = {};
     struct buffer text = {};
     char path[PATH_MAX];
     progress_show("running variants of the failing run");
     json_t *shrunk = load_earlier_result(r->folder, REMOVED_FAULTS_FILE, result->cause);
-    json_t *x = explain_failure(&r->options, result, h, seen, json_object_get(shrunk, "began_ns"), cli_jobs(c),
-                                cli_number(c, OPTION_FOR, 300 * NS_PER_S));
+    json_t *x = explain_failure(&r->options, result, h, seen, json_object_get(shrunk, "began_ns"), cli_jobs(c), for_ns);
     json_decref(shrunk);
     add_states(r, run_deciding_check(result), x);
     print_opening(c, r, result, h);
@@ -349,6 +372,11 @@ static int explain_and_print(struct cli *c, const struct replay *r, const struct
         fprintf(cli_out(c), "interrupted; this explanation is incomplete, and the report stays as it was\n");
         cli_print_json(c, x);
         return EXIT_UNKNOWN;
+    }
+    if (has_better_explanation(r, result, x)) {
+        fprintf(cli_out(c), "note     the run's report keeps its earlier explanation, which has more runs\n");
+        cli_print_json(c, x);
+        return EXIT_VALID;
     }
     struct rundb *s =
         explanation_save(x, r->folder, &e) ? nullptr : store_find_run(r->store, r->name, true, nullptr, &e);
@@ -367,6 +395,7 @@ static int explain_run(struct cli *c, struct replay *r) {
     struct runner *runner = runner_new();
     struct run_options first = r->options;
     struct observations seen = {};
+    uint64_t deadline_ns = monotonic_ns() + cli_number(c, OPTION_FOR, EXPLAIN_NS_DEFAULT);
     observations_attach(&seen, &first);
     first.observers.interrupts = &interrupt_at_once;
     progress_show("repeating the failing run");
@@ -382,7 +411,8 @@ static int explain_run(struct cli *c, struct replay *r) {
             r->info.run);
     } else {
         struct history *stored = outage_of(run_deciding_check(&result), nullptr) ? stored_history(r) : nullptr;
-        status = explain_and_print(c, r, &result, stored ? stored : runner_history(runner), &seen);
+        uint64_t left_ns = deadline_ns - MIN(deadline_ns, monotonic_ns());
+        status = explain_and_print(c, r, &result, stored ? stored : runner_history(runner), &seen, left_ns);
         history_free(stored);
     }
     run_result_free(&result);

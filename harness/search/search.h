@@ -147,6 +147,7 @@ struct shrunk {
     uint64_t crashes;            /* those of them in which harrow itself failed */
     struct error first_crash;
     json_t *removed_faults; /* for real programs: when those began, in ns, without which a run has failed; or NULL */
+    bool is_unchanged;      /* no edit was kept */
     bool tried_only_likely; /* a limit on the runs would have made it try all edits */
     bool stopped_early;
     bool out_of_time;    /* it stopped early because of the deadline */

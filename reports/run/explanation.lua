@@ -308,6 +308,11 @@ local function print_brief_contrast(x, say)
     say(count_needed(c, "unknown") > 0 and "The runs did not suffice to say which faults the failure needs." or
       "The run also fails without its fault.")
   end
+  local undecided = list.filter(c.faults, function(fault) return fault.needed == "unknown" end)
+  for _, fault in ipairs(list.slice(undecided, 1, c.stopped_early and FINDINGS_MAX or 0)) do
+    local counts = is_positive(fault.without.runs) and ("; %s runs fail without it"):format(share(fault.without)) or ""
+    say("Undecided, %s: %s%s.", period(fault), fault.text, counts)
+  end
   if c.stopped_early then say "harrow stopped early; a longer --for may decide more." end
   for i, line in ipairs(list.slice(x.lines or {}, 1, BRIEF_LINES_MAX)) do
     if i == 1 then say("\n%s:", LINES_TITLE) end

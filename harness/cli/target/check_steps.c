@@ -15,6 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "harness/cli/target/rule_advice.h"
 #include "history/figures/figures.h"
 
@@ -159,7 +160,8 @@ static void report(struct trial *t, const struct step *s, enum outcome outcome, 
     if (ran) print_failures(out, &t->result.failures, OP_FAIL, t->result.ops_fail);
     if (ran) print_failures(out, &t->result.failures, OP_INFO, t->result.ops_info);
     if (bad) fprintf(out, "\n%s\n", s->fix);
-    if (ran && runner_folder(t->runner)) fprintf(out, "The logs are in %s\n", runner_folder(t->runner));
+    const char *folder = ran ? runner_folder(t->runner) : nullptr; /* gone if a plain start has replaced the run */
+    if (folder && is_folder(folder)) fprintf(out, "The logs are in %s\n", folder);
     if (ran) fprintf(out, "replay   %s\n\n", command);
     fflush(out);
     json_array_append_new(t->steps,

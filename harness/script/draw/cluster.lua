@@ -6,6 +6,7 @@ local pick, odds, refuse_if = Draw.pick, Draw.odds, Draw.refuse_if
 local clusters = {}
 
 local NODES_MAX = 15
+local SMALL_SEEDS = 20 -- with a slow start, these have three nodes
 
 -- Returns the largest of the ascending sizes that does not exceed the wanted one. It has three nodes if any size has.
 local function nearest(sizes, wanted)
@@ -19,8 +20,10 @@ end
 -- Some bugs of a replicated log need a leader, its successor and a node that is away. A run costs about as much as it
 -- has nodes, so only the simple workloads, which test the log as well as any, often get that many.
 local function third_party_nodes(d, run)
-  local large = not run.workload.simple and 0.06 or d:holds "slow_start" and 0.15 or 0.4
-  local usual, fewest = odds("large", large) and pick(4, 5, 5, 5, 5, 5, 5, 7) or 3, 1
+  local usual, fewest = odds("large", run.workload.simple and 0.4 or 0.06) and pick(4, 5, 5, 5, 5, 5, 5, 7) or 3, 1
+  if d:holds "slow_start" then -- the first red run should be cheap to shrink
+    usual = core.seed() > SMALL_SEEDS and odds("stays large", 0.4) and math.min(usual, 5) or 3
+  end
   if d.stated.sizes then return nearest(d.stated.sizes, usual) end
   local outline = nodes_of(usual)
   if outline and outline[1].kind == outline[usual].kind then return usual end

@@ -130,6 +130,11 @@ static void count_report(void *ctx, const struct pool_report *r) {
     progress_show("running variants of the failing run: %lu done", c->count - --c->pool.count);
 }
 
+static void drop_overdue(void *ctx, uint64_t index) {
+    struct contrast *c = ctx;
+    c->neighbours[c->started + index].outcome = NOT_COUNTED;
+}
+
 static void add_neighbour(struct contrast *c, uint64_t branch_ns, uint32_t left_out, uint32_t timing) {
     assert(c->count < NEIGHBOURS_MAX);
     if (!c->stopped_early) c->neighbours[c->count++] = (struct neighbour){branch_ns, left_out, timing};
@@ -356,6 +361,7 @@ void contrast_write(const struct run_options *o, const struct run_result *r, con
     c.options.observers.log_ctx = &c.lines;
     c.pool.work = run_neighbour;
     c.pool.on_report = count_report;
+    c.pool.on_overdue = drop_overdue;
     c.pool.ctx = &c;
     log_contrast_open(&c.lines);
     plan_experiments(&c, faults, removed_faults);

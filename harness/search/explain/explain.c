@@ -165,8 +165,8 @@ json_t *explain_failure(const struct run_options *o, const struct run_result *r,
     /* Real processes are too slow for a curve. For a percentile, it would only show when enough had been slow. */
     if (!o->target->runs_in_process || is_statistical(&run_deciding_check(r)->diagnosis)) {
         json_t *x = build_explanation(o, r, h, 0, pool);
-        json_object_set_new(x, "filesystems", filesystems_try(o, r, jobs, pool.deadline_wall_ns));
         contrast_write(&fixed, r, h, seen, removed_faults, pool, x);
+        json_object_set_new(x, "filesystems", filesystems_try(o, r, jobs, pool.deadline_wall_ns));
         return x;
     }
 

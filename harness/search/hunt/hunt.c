@@ -277,7 +277,9 @@ static void add_commonalities(const struct hunt *h) {
 
 /* Without this folder, the hunt runs a failing seed again to store it. */
 static char *make_scratch(const struct hunt *h) {
-    if (!h->keep_going || !h->stores_causes || h->batch.real_time || h->options.target->runs_in_process) return nullptr;
+    const struct target *t = h->options.target;
+    if (!(h->keep_going || t->starts_slowly) || !h->stores_causes || h->batch.real_time || t->runs_in_process)
+        return nullptr;
     char *pattern = xformat("%s/harrow-hunt-XXXXXX", temporary_folder());
     char *path = mkdtemp(pattern) ? realpath(pattern, nullptr) : nullptr;
     free(pattern);
@@ -317,10 +319,10 @@ static void add_notes(struct hunt *h) {
  *| For each cause, a hunt stores the run with the lowest seed. Even if the hunt is killed, `harrow runs` lists these
  *| runs. A hunt that stops at its first failure also writes that run's events to `trace.txt`.
  *|
- *| For speed, a simulated hunt stores nothing while it tries a seed. With `--keep-going`, a hunt of processes stores a
- *| new cause from the run that found it. Any other hunt runs the seed again to store it, and so does the first failure
- *| under [coverage](hunts.md#coverage). If the second run differs from the first, the failure is not repeatable, so
- *| harrow warns and does not shrink it.
+ *| For speed, a simulated hunt stores nothing while it tries a seed. With `--keep-going` or `slow_start`, a hunt of
+ *| processes stores a new cause from the run that found it, without a trace. Any other hunt runs the seed again to
+ *| store it, and so does the first failure under [coverage](hunts.md#coverage). If the second run differs from the
+ *| first, the failure is not repeatable, so harrow warns and does not shrink it.
  *|
  *| A hunt stores runs for at most about 200 causes, and `--for` or a signal can stop it before a run is stored. In the
  *| JSON, a cause without a stored run has `"run": null`. To get the run, use the seed's `replay` command under

@@ -3,8 +3,9 @@
  *
  *   - Run the seed again. That is cheap for a bundled protocol. It gives a trace, shows whether the failure repeats,
  *     and has no breakpoints, which a program could notice.
- *   - Keep the files of the first run. A hunt of processes with --keep-going does that, since it may have many costly
- *     failures. With breakpoints, it first waits for one repetition that they have not changed. */
+ *   - Keep the files of the first run. A hunt of processes does that with --keep-going, since it may have many
+ *     costly failures, and after a slow start. With breakpoints, it first waits for one repetition that they have
+ *     not changed. */
 #include "harness/search/hunt/hunt.h"
 
 #include <unistd.h>

@@ -29,7 +29,7 @@ struct search {
     struct search_cost spent, limit;
     uint32_t budget_sixths; /* how much of the limit may be spent by the end of the current stage */
     bool expensive;         /* the nodes are real programs */
-    bool stopped_early, out_of_time;
+    bool has_kept, stopped_early, out_of_time;
     uint64_t start_wall_ns;
     uint64_t crashes;
     struct error first_crash;
@@ -135,7 +135,8 @@ static bool is_past_deadline(const struct search *s) {
  *| `harrow shrink --for 2m` sets a time limit, and so does the `--for` of a hunt. At that limit, or when you press
  *| Ctrl-C, harrow writes the smallest scenario so far and stores a run of it. Shrink that run to continue. harrow runs
  *| the failure once before it starts and once to store the result, and the time limit does not interrupt these two
- *| runs. After Ctrl-C, a third-party system gets the scenario but no stored run.
+ *| runs. After Ctrl-C, a third-party system gets the scenario but no stored run. It gets neither if the time was up
+ *| before any smaller run had failed.
  *|
  *| To remove faults and operations one by one, harrow first replaces your nemeses and your workload with lists of what
  *| they did. If the lists do not reproduce the failure, the shrunk scenario keeps your original workload, and if
@@ -203,6 +204,7 @@ static bool try_round(struct search *s, const struct edit *edit, uint32_t *next,
         *next = s->numbers[s->lowest.index % s->count];
     }
     s->spent.runs += runs;
+    s->has_kept |= kept;
     if (kept && s->best.has_timeline) announce_best(s);
     return kept;
 }
@@ -415,6 +417,7 @@ static void describe_best(const struct search *s, struct shrunk *out) {
     out->first_crash = s->first_crash;
     out->stopped_early = s->stopped_early;
     out->out_of_time = s->out_of_time;
+    out->is_unchanged = !s->has_kept;
     out->tried_only_likely = tries_only_likely(s);
     snprintf(out->undecided, sizeof out->undecided, "%s", s->result.unknown_checks ? s->result.undecided : "");
     buffer_printf(&out->text, "-- Found by harrow%s%s:\n-- %.*s\n", *o->mutant ? " with the mutant " : "", o->mutant,
