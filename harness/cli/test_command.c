@@ -208,6 +208,9 @@ static void log_test(const struct cli *c, const struct run_options *o, const jso
     json_int_t baseline = json_integer_at(more, "baseline");
     struct buffer why = describe_test(test, FOR_CI, true);
     why.size = strcspn((char *)why.data, "\n"); /* the first line */
+    if (json_integer_at(test, "invalid") > 1)   /* most of them have no stored run, and so no row */
+        buffer_printf(&why, "\n%lld of %lld seeds failed.", json_integer_at(test, "invalid"),
+                      json_integer_at(test, "seeds"));
     buffer_printf(&why, "%s%s", why.size ? "\n" : "", json_text_at(more, "as_expected"));
     buffer_printf(&why, "%s%s", json_text_at(more, "regression"), json_text_at(more, "exercises"));
     if (baseline == CASE_ERROR && !json_object_get(more, "changes"))

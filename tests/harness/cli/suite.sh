@@ -30,7 +30,8 @@ expect_says "and so does the console" "$out" 'harrow run chaos/a/1-hangs.lua .*-
 expect_says "a known failure passes" "$out" 'known.lua with raft/no-append-fsync .* valid \(4 failed as expected'
 failed=$(grep -c '<failure .*odd length' junit.xml)
 expect "some seeds fail, and others pass" [ "$failed" -gt 0 -a "$failed" -lt 4 ]
-expect "only failures are stored, with their reports" [ "$(find results -name report.html | wc -l)" = "$failed" ]
+stored=$(find results -name report.html | wc -l) # one for the cause, and any later seed that has ended before it
+expect "only failures are stored, with their reports" between "$stored" 1 "$failed"
 expect "JUnit attaches these" [ -f "$(sed -nE 's/.*ATTACHMENT\|(.*)\]\]/\1/p' junit.xml | tail -n 1)" ]
 expect_says "JUnit names the version" "$(cat junit.xml)" "harrow.version\" value=\"$("$harrow" --version | cut -c 8-)"
 expect_says "the summary counts the cases" "$(cat summary.md)" "^### harrow .* $failed failed, 2 not completed"
@@ -118,10 +119,10 @@ expect "--verbose prints each failure" [ "$(grep -c '^ *seed [0-9]' err.txt)" = 
 scenario blind.lua 'expect = { mutant = "raft/nothing" }'
 expect_refused "an unknown mutant" 'no mutant "raft/nothing"' test blind.lua
 
-run test chaos/b/some.lua chaos/b/fine1.lua --for 10m --seeds 1..4 --out results --junit junit.xml --json
+run test chaos/b/some.lua chaos/b/fine1.lua --for 10m --seeds 1..4 -j 1 --out results --junit junit.xml --json
 expect "with --for, each scenario is one test case" [ "$(grep -c '<testcase' junit.xml)" = 2 ]
-expect_json "one that failed before gets more time" 1 "[.scenarios[].weight] == [$failed + 1, 1]"
-expect_says "JUnit attaches its reports" "$(grep -c 'ATTACHMENT|results/some-.*/report.html' junit.xml)" "^$failed$"
+expect_json "one that failed before gets more time" 1 "[.scenarios[].weight] == [$stored + 1, 1]"
+expect_says "JUnit attaches its report" "$(grep -c 'ATTACHMENT|results/some-.*/report.html' junit.xml)" '^1$'
 run test chaos/b/fine1.lua --for 0.2 --json
 expect_says "a time budget ends the suite" "$(jq '.scenarios[0].seeds' out.txt)" '^[0-9]+$'
 
@@ -140,7 +141,7 @@ expect "the reports of a failing scenario do not count as its time" await failin
 expect_says "it gets as many seeds as the others" "$out" '^always.lua +12 seeds'
 expect_says "the index counts the failing scenario and the syntax error once each" "$(cat timed/index.html)" \
     'The latest test: 2 failed, 0 unknown, 1 valid'
-expect_says "the further failures of a scenario are listed" "$(cat timed/index.html)" 'Other failures<small> 9<'
+expect_says "the further failures of a scenario are counted" "$(cat timed/index.html)" '12 of 12 seeds failed'
 expect_says "and shows that error" "$(cat timed/index.html)" 'chaos/a/0-syntax.lua:2'
 
 # Messages and syncs take longer by the given factor.
