@@ -107,7 +107,6 @@ struct kernel_options {
     const volatile sig_atomic_t *interrupts;
     struct capture *capture;        /* gets all packets; may be NULL */
     struct code_coverage *coverage; /* learns which code the programs of the nodes run; may be NULL */
-    bool has_lazy_monitor;          /* Go's monitor thread wakes less often; see scheduling/runtimes.c */
     uint32_t uncovered;             /* mask of the hosts that `coverage` leaves out */
 };
 

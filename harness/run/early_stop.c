@@ -28,11 +28,6 @@
 #define LOOP_EXITS 10u
 #define LOOP_LIFE_NS_MAX (5 * NS_PER_S) /* from one exit to the next */
 
-bool early_stop_wants_lazy_monitor(const struct runner *r) {
-    constexpr uint64_t SEEDS_PER_EAGER_MONITOR = 4;
-    return r->scenario->early_stop && hash_u64(r->options->seed) % SEEDS_PER_EAGER_MONITOR != 0;
-}
-
 void early_stop_begin(struct runner *r) {
     *r->stop = (struct early_stop){r->world->activity.events};
 }

@@ -17,8 +17,6 @@ struct early_stop {
     uint64_t loop_ns; /* when a restart loop ended the main phase, or 0 */
 };
 
-/* A scenario with `early_stop` looks for bugs, and measures no latency. So most of its seeds can save CPU time. */
-bool early_stop_wants_lazy_monitor(const struct runner *r);
 void early_stop_begin(struct runner *r);
 void early_stop_step(struct runner *r);               /* call it after each slice */
 bool early_stop_sees_failure(const struct runner *r); /* of the nodes, or of a check of safety */

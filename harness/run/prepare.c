@@ -52,7 +52,6 @@ static int start_world(struct runner *r, enum goal goal, struct error *e) {
     }
     c.invariants = o->invariants;
     c.early_faults &= goal != GOAL_START;
-    c.has_lazy_monitor = early_stop_wants_lazy_monitor(r);
     c.halts_at_start_crash = goal != GOAL_START;
     c.extra_clients = cut_off_reads_wanted(r) ? c.nodes : 0;
     c.idle_clients = last_calls_reserve(r, c.clients + c.extra_clients);

@@ -129,7 +129,6 @@ struct world_config {
     /* The configuration of the nodes. */
     bool halts_at_start_crash; /* a crash during the start halts the run; otherwise, the start fails */
     bool early_faults;         /* time 0 is when their processes have started, and not when they are ready */
-    bool has_lazy_monitor;     /* as in struct kernel_options */
     enum read_mode reads;
     uint64_t election_timeout_ns, heartbeat_ns;
     bool timeouts_given;          /* the scenario sets one of these two */

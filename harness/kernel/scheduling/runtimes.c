@@ -6,10 +6,6 @@
  * that is blocked in a system call, or that has run for 10 ms. Computing takes no simulated time, so only a goroutine
  * that polls the clock runs that long. The monitor may sleep long while there is neither.
  *
- * A lazy monitor sleeps longer still, and is not woken for a short sync. That sync then keeps its processor, so no
- * other goroutine of that processor runs during it. This hides interleavings and adds to latencies, so only a hunt asks
- * for it, and not in all seeds.
- *
  * A hot loop in Java wakes a compiler thread, and goes on in the interpreter without another call. The compiler would
  * get no turn, so the loop would stay slow, and its counters would hide from spin.c that it waits. So a thread that
  * wakes a compiler waits until that has no more to do. Unlike preemption, this does not depend on real time.
@@ -22,7 +18,6 @@
 #define MONITOR_SLEEP_NS (20 * NS_PER_US)
 #define MONITOR_SLEEP_MAX_NS (10 * NS_PER_MS) /* the longest that it asks for */
 #define IDLE_SLEEP_NS (100 * NS_PER_MS)
-#define LAZY_IDLE_SLEEP_NS NS_PER_S
 #define LOOKS 2              /* it needs so many to see that a goroutine is blocked */
 #define POLLING_NS NS_PER_MS /* a thread that has done nothing but read the clock for this long is in a loop */
 
@@ -31,15 +26,9 @@ static bool polls_the_clock(const struct thread *t) {
            t->k->now_ns >= t->schedule->polling_from_ns + POLLING_NS;
 }
 
-static bool is_in_short_sync(const struct thread *t) {
-    return t->schedule->wait == WAIT_DISK && t->deadline.base == BASE_SIMULATED &&
-           t->deadline.ns < t->k->now_ns + MONITOR_SLEEP_MAX_NS;
-}
-
 /* The runtime parks its threads on a plain futex or in epoll_pwait. */
 static bool blocks_a_goroutine(const struct thread *t) {
     if (t->state != THREAD_WAITING || t->schedule->is_go_monitor || is_paced(t->schedule->wait)) return false;
-    if (t->k->options.has_lazy_monitor && is_in_short_sync(t)) return false;
     if (t->schedule->wait == WAIT_FUTEX) return t->args[1] != FUTEX_WAIT_PRIVATE;
     return t->schedule->wait != WAIT_DESCRIPTORS || t->call != CALL_epoll_pwait;
 }
@@ -53,7 +42,7 @@ static uint64_t monitor_sleep_ns(struct thread *t) {
     bool is_needed = false;
     for (size_t i = 0; i < k->tracer->threads_count; i++)
         is_needed |= k->tracer->threads[i]->program == t->program && holds_a_processor(k->tracer->threads[i]);
-    if (!is_needed) return k->options.has_lazy_monitor ? LAZY_IDLE_SLEEP_NS : IDLE_SLEEP_NS;
+    if (!is_needed) return IDLE_SLEEP_NS;
     return ++t->schedule->short_sleeps < LOOKS ? MONITOR_SLEEP_NS : MONITOR_SLEEP_MAX_NS;
 }
 

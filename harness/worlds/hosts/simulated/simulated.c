@@ -394,7 +394,6 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
                                .compute_limit_ns = user->target->compute_limit_ns,
                                .interrupts = observers->interrupts,
                                .coverage = observers->coverage,
-                               .has_lazy_monitor = c->has_lazy_monitor,
                                .uncovered =
                                    with_extra_slots(user->slots, services_third_party_code(&user->target->services)),
                                .folder = SIMULATED_FOLDER "/devices",
