@@ -246,7 +246,7 @@ end
 -- One client adds the elements 1, 2, 3 and so on, so each read has only one right answer.
 local function growing_set()
   local ops = {}
-  for element = 1, supports "read" and supports "set-add" and SHARED_OPERATIONS // 2 or 0 do
+  for element = 1, SHARED_OPERATIONS // 2 do
     ops[#ops + 1] = { f = "set-add", key = SET_KEY, value = element }
     ops[#ops + 1] = { f = "read", key = SET_KEY }
   end
@@ -280,10 +280,14 @@ local function write_during_nemesis() return not nemesis_is_done and next_write(
 local function share_run(scenario)
   local restart, restart_time = restart_trial()
   local own_ops, final_reads, trials = {}, nil, {}
-  if step == "cluster" then
-    own_ops, trials = growing_set(), later_trials()
-  elseif supports "read" then
-    own_ops, final_reads = single_keys()
+  if step == "basics" then
+    if supports "read" then own_ops, final_reads = single_keys() end
+    scenario.checks = { linearizable() }
+  else
+    trials = later_trials()
+    if supports "read" and supports "set-add" then
+      own_ops, scenario.checks = growing_set(), { check("whole set", reads_whole_set) }
+    end
   end
 
   local phase = "start" -- then "restart" after the first success, "operations", and "trials"
@@ -313,7 +317,6 @@ local function share_run(scenario)
   local has_room = not target_facts().sizes or sizes[#sizes] > cluster_size()
   scenario.spares = not services and supports "membership" and has_room and 1 or 0
   scenario.time, scenario.client = 600, { timeout = 1 } -- the workload ends sooner
-  scenario.checks = { step == "cluster" and check("whole set", reads_whole_set) or linearizable() }
   return scenario
 end
 

@@ -107,6 +107,9 @@ END
 run target check keys.lua --world sim --out few
 expect_said "the operations on single keys pass" 0 '^ok +write ' '^ok +cas ' '^ok +delete ' '^ok +append ' '^ok +add '
 expect_same "all steps take two runs" "$(find few -type d -name 'steps-*' | wc -l)" 2
+run_shared() { run run "$tree/harness/cli/target/steps.lua" --set step=cluster --target "$1" --seed 1 --no-report; }
+run_shared keys.lua
+expect_run "a target without sets passes the second shared run" 0 'verdict +valid'
 for operation in write cas delete append add; do
     { cat planted.lua && echo "t.operations.$operation = function() return ok() end; return t"; } >keys.lua
     fails_at "$operation" '' keys.lua --world sim
@@ -133,6 +136,8 @@ END
     expect_same "a set needs no further run" '0 2' "$status $(find sets -type d -name 'steps-*' | wc -l)"
 done
 fails_at set-add '' set.lua --world sim
+run_shared set.lua
+expect_run "whole_set sees the lost element" 1 'whole set +invalid'
 [ "${1:-}" = check-all ] || finish
 
 planted cas 'linearizable' 't.operations.cas = function(_, key, _, new) values[key] = new; return ok() end'
