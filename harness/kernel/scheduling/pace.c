@@ -8,6 +8,8 @@
  */
 #include "harness/kernel/scheduling/scheduling.h"
 
+#include <sys/syscall.h>
+
 #define CALL_MIN_NS 500
 #define CALL_MAX_NS 1500
 #define FREE_SIGACTIONS 1000u /* in a row; programs set up every signal when they start */
@@ -17,8 +19,9 @@
 #define SKIP_MAX_NS (5 * NS_PER_MS)
 #define REPORTED_NS_MIN NS_PER_MS /* Linux delays a thread by less than this, too */
 
-#define FREE_CALLS 500000u /* of a node without a break, after which its calls are slowed down */
-#define FREE_REPEATS 5000u /* the same for the calls of a thread in a loop */
+#define FREE_CALLS 500000u   /* of a node without a break, after which its calls are slowed down */
+#define FREE_REPEATS 5000u   /* the same for the calls of a thread in a loop */
+#define BLOCK_BYTES_MIN 512u /* the block of dd */
 #define SLOW_CALL_NS (50 * NS_PER_US)
 #define BREAK_NS (200 * NS_PER_US)
 
@@ -75,10 +78,29 @@ static bool hold_until(struct thread *t, enum wait_kind wait, struct deadline de
     return true;
 }
 
+/* A copy repeats its calls and their arguments, but gets on with its data. */
+static bool moves_blocks(const struct thread *t) {
+    switch (t->call) {
+    case SYS_read:
+    case SYS_write:
+    case SYS_recvfrom:
+    case SYS_sendto: return t->args[2] >= BLOCK_BYTES_MIN;
+    case SYS_readv:
+    case SYS_writev:
+    case SYS_recvmsg:
+    case SYS_sendmsg:
+    case SYS_sendfile:
+    case SYS_splice:
+    case SYS_copy_file_range: return true;
+    default: return false;
+    }
+}
+
 /* Whether the thread has long made only the same few calls, with the same arguments. A program's start makes tens of
  * thousands of calls, too, but keeps naming new files and sizes. */
 static bool repeats_its_calls(struct thread *t) {
     struct pace *p = &t->schedule->pace;
+    if (moves_blocks(t)) p->repeats = 0;
     uint64_t hash = hash_mix(hash_mix(hash_mix(t->call, t->args[0]), t->args[1]), t->args[2]);
     for (size_t i = 0; i < RECENT_CALLS; i++)
         if (p->recent_calls[i] == hash) return ++p->repeats > FREE_REPEATS;

@@ -11,7 +11,7 @@ delays_of() { # the body of a loop in Python
 return { doc = "a loop", ready = function() return true end, open = function() return true end,
   node = function() return { argv = { "python3", "-IS", "-c", [[
 import os, time
-data = memoryview(bytes(100))
+data, block = memoryview(bytes(100)), bytes(4096)
 file = os.open("/dev/null", os.O_WRONLY)
 for i in range(12000): $1
 time.sleep(1000)]] } } end,
@@ -24,4 +24,5 @@ expect_says "a thread that repeats one call is slowed down early" \
     "$(delays_of 'os.write(file, data)')" 'delayed: python'
 expect_none "one whose calls differ, as at the start of a program, is not" \
     "$(delays_of 'os.write(file, data[:i % 100 + 1])')"
+expect_none "nor is one that writes blocks, as a copy does" "$(delays_of 'os.write(file, block)')"
 finish
