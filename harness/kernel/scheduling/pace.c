@@ -8,8 +8,6 @@
  */
 #include "harness/kernel/scheduling/scheduling.h"
 
-#include <sys/syscall.h>
-
 #define CALL_MIN_NS 500
 #define CALL_MAX_NS 1500
 #define FREE_SIGACTIONS 1000u /* in a row; programs set up every signal when they start */
@@ -27,6 +25,7 @@
 
 void pace_note_fruitless(struct thread *t) {
     t->schedule->pace.was_fruitless = true;
+    t->schedule->pace.repeats = 0; /* a loop that polls skips time instead */
     t->schedule->pace.fruitless_calls += t->schedule->pace.fruitless_calls < FREE_POLLS;
 }
 
@@ -81,17 +80,17 @@ static bool hold_until(struct thread *t, enum wait_kind wait, struct deadline de
 /* A copy repeats its calls and their arguments, but gets on with its data. */
 static bool moves_blocks(const struct thread *t) {
     switch (t->call) {
-    case SYS_read:
-    case SYS_write:
-    case SYS_recvfrom:
-    case SYS_sendto: return t->args[2] >= BLOCK_BYTES_MIN;
-    case SYS_readv:
-    case SYS_writev:
-    case SYS_recvmsg:
-    case SYS_sendmsg:
-    case SYS_sendfile:
-    case SYS_splice:
-    case SYS_copy_file_range: return true;
+    case CALL_read:
+    case CALL_write:
+    case CALL_recvfrom:
+    case CALL_sendto: return t->args[2] >= BLOCK_BYTES_MIN;
+    case CALL_readv:
+    case CALL_writev:
+    case CALL_recvmsg:
+    case CALL_sendmsg:
+    case CALL_sendfile:
+    case CALL_splice:
+    case CALL_copy_file_range: return true;
     default: return false;
     }
 }
