@@ -93,7 +93,8 @@ static struct parsed_id parse(const char *id) {
 
 const char *cause_title(const char *id) {
     struct parsed_id p = parse(id);
-    return p.slash ? cause_rows[p.kind].title : nullptr;
+    if (!p.slash) return nullptr;
+    return p.kind == CAUSE_VIOLATION && *cause_detail(id) ? cause_detail(id) : cause_rows[p.kind].title;
 }
 
 const char *cause_detail(const char *id) {
@@ -105,7 +106,7 @@ struct cause_text cause_label(const char *id) {
     struct cause_text out = {""};
     const char *title = cause_title(id);
     string_append(out.text, sizeof out.text, "%s", id);
-    if (title) string_append(out.text, sizeof out.text, " (%s)", title);
+    if (title && title != cause_detail(id)) string_append(out.text, sizeof out.text, " (%s)", title);
     return out;
 }
 

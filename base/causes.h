@@ -35,7 +35,7 @@ char *without_positions(const char *name, bool drops_addresses);
 bool has_line_and_message(const char *name); /* whether a message follows the first line number */
 
 /* These also accept a text that is not an id. It has no title and no detail, and is its own label. */
-const char *cause_title(const char *id);
+const char *cause_title(const char *id);                  /* of a user's own cause, its words within `id` */
 const char *cause_detail(const char *id);                 /* "" if there is none */
 struct cause_text cause_label(const char *id);            /* for people: "linearizable/stale-read (Stale read)" */
 bool cause_is_named_in(const char *id, const char *text); /* whether the text contains the id's "CHECK/KIND" */

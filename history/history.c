@@ -173,6 +173,7 @@ void history_clear(struct history *h) {
     h->parts_floor_ns = h->first_parts_ns = 0;
     h->untimed = h->open_loop = h->faults_revised = h->has_json = false;
     h->file_unit_ns = h->clients = 0;
+    memset(h->callees, 0, sizeof h->callees);
     if (h->lists_read.count) map64_clear(&h->lists_read);
     if (h->moment_of_text.count) map64_clear(&h->moment_of_text);
     if (h->strings.count == 0) return;

@@ -196,7 +196,8 @@ struct history {
     uint32_t samples_count, samples_capacity;
     struct try_record *tries; /* in the order of their ends; imported histories and old runs have none */
     uint32_t tries_count, tries_capacity;
-    struct try_parts *parts; /* only if the world knows them; an operation of several steps has one for each */
+    uint32_t callees[NODES_MAX]; /* the nodes to which each has connected; all 0 if the world does not see that */
+    struct try_parts *parts;     /* only if the world knows them; an operation of several steps has one for each */
     uint64_t parts_floor_ns, first_parts_ns; /* see history_add_parts */
     uint32_t parts_count, parts_capacity;
     struct unsent_requests *unsent; /* in no particular order */
@@ -310,6 +311,7 @@ void history_sample(struct history *h, struct sample s);
 void history_add_try(struct history *h, struct try_record t); /* ignores tries of probes, which are no operations */
 /* Likewise. `p` covers the answered tries; this adds the rest of the operation's time until now_ns. */
 void history_add_parts(struct history *h, struct try_parts p, uint64_t now_ns);
+uint8_t history_asked_node(const struct history *h, uint32_t op); /* its node, or else the last that harrow chose */
 uint64_t parts_sum_ns(const struct try_parts *p);
 void history_add_unsent(struct history *h, struct unsent_requests u);
 #define APPLIED_UNKNOWN UINT64_MAX

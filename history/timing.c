@@ -6,6 +6,12 @@
 
 #define FIRST_ANSWER_MAX_NS (5 * NS_PER_S) /* enough for several elections, even with timeouts of a second */
 
+uint8_t history_asked_node(const struct history *h, uint32_t op) {
+    for (uint32_t i = h->tries_count; h->node[op] == NODE_NONE && i-- > 0 && h->tries[i].end_ns >= h->invoke_ns[op];)
+        if (h->tries[i].op == op) return h->tries[i].node;
+    return h->node[op];
+}
+
 void history_add_try(struct history *h, struct try_record t) {
     if (t.op >= h->count) return;
     ARRAY_ROOM(h->tries, h->tries_count, h->tries_capacity);

@@ -567,7 +567,17 @@ void check_sets(const char *name, const struct history *h, const struct check_op
     struct set_check check = {name, judge_set_full};
     if (strcmp(name, "set") == 0) check.judge = judge_set;
     if (strcmp(name, "linearizable-set") == 0) check.judge = judge_order;
+    struct budget b = budget_of(o);
     run_set_check(check, h, o, out);
+    if (check.judge != judge_order || out->verdict != VERDICT_INVALID || out->violations != SET_DISORDER) return;
+
+    /* A lost element breaks the order, too. It is the graver finding, and the easier one to understand. */
+    struct check_options left = budget_left_as_options(&b, o);
+    struct check_result loss;
+    run_set_check((struct set_check){name, judge_set_full}, h, &left, &loss);
+    bool is_lost = loss.verdict == VERDICT_INVALID && loss.violations == SET_LOST;
+    check_result_free(is_lost ? out : &loss);
+    if (is_lost) *out = loss;
 }
 
 /*| @term g-set [checks/eventual-models]

@@ -149,14 +149,14 @@ static const char *const headings[COLUMNS] = {"time s", "took",     "client", "n
 /* Appends the cells of an operation's row, each followed by a NUL. */
 static void print_cells(const struct history *h, uint32_t op, struct buffer *out) {
     uint64_t at = h->invoke_ns[op];
-    uint8_t status = h->status[op];
+    uint8_t status = h->status[op], node = history_asked_node(h, op);
     bool has_argument = h->argument[op].kind != VALUE_NIL || h->f[op] == OP_WRITE;
     bool has_result = h->result[op].kind != VALUE_NIL || is_ok_read(h, op);
     const char *outcome = status == OP_INFO ? "unknown outcome" : history_status_names[status];
     buffer_printf(out, "%" PRIu64 ".%06" PRIu64 "%c", at / NS_PER_S, at % NS_PER_S / NS_PER_US, 0);
     buffer_printf(out, "%s%c", status == OP_PENDING ? "" : show_duration(h->complete_ns[op] - at).text, 0);
     buffer_printf(out, "%s%c", client_of_op(h, op).text, 0);
-    buffer_printf(out, "%s%c", h->node[op] == NODE_NONE ? "" : show("%s", node_name(h->node[op]).text).text, 0);
+    buffer_printf(out, "%s%c", node == NODE_NONE ? "" : show("%s", node_name(node).text).text, 0);
     buffer_printf(out, "%s%c", show_function(h, op).text, 0);
     buffer_printf(out, "%s%c", h->key[op] == NO_STRING ? "" : show_text(h, h->key[op]).text, 0);
     buffer_printf(out, "%s%c", has_argument ? show_value(h, h->argument[op]).text : "", 0);

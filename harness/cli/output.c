@@ -1,6 +1,7 @@
 /* Prints what all commands share: errors, verdicts, JSON, and the header and the result of a run. */
 #include "harness/cli/cli.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -256,7 +257,7 @@ void print_why(const struct cli *c, const char *label, const struct check_result
     if (deciding) cause_of_check(deciding, cause);
     const char *title = story->title ? story->title : cause_title(cause);
     struct buffer text = {};
-    if (title) buffer_printf(&text, "%s: ", title);
+    if (title) buffer_printf(&text, "%c%s: ", toupper((unsigned char)*title), title + 1);
     if (deciding && story->reason && cli_cuts_results(c))
         buffer_printf(&text, "%s%s: %s", location_prefix(deciding).text, deciding->name, story->reason);
     else

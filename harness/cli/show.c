@@ -116,7 +116,8 @@ static struct report_input input_of(const struct stored_run *r) {
                                  .checks = r->checks,
                                  .checks_count = r->rows_count,
                                  .nodes = run_info_nodes(&r->info),
-                                 .main_ns = run_info_main_ns(&r->info)};
+                                 .main_ns = run_info_main_ns(&r->info),
+                                 .rundb = r->rundb};
 }
 
 static void print_outages(const struct stored_run *r) {

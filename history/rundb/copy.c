@@ -63,9 +63,9 @@ int rundb_export(const struct rundb *s, const char *run, struct error *e) {
 }
 
 static const char action[] = "copying runs";
-static const char *const tables[] = {"runs",         "ops",          "faults",        "samples",      "checks",
-                                     "fault_scopes", "tries",        "extra_reads",   "error_kinds",  "loads",
-                                     "unsent",       "check_fields", "latency_parts", "node_metrics", "cuts"};
+static const char *const tables[] = {
+    "runs",        "ops",   "faults", "samples",      "checks",        "fault_scopes", "tries", "extra_reads",
+    "error_kinds", "loads", "unsent", "check_fields", "latency_parts", "node_metrics", "cuts",  "callees"};
 
 static int copy_file(const char *from, const char *to) {
     uint8_t block[65536];

@@ -381,6 +381,15 @@ static int load_error_kind(void *ctx, sqlite3_stmt *row) {
     return 0;
 }
 
+static int load_callees(void *ctx, sqlite3_stmt *row) {
+    struct loader *l = ctx;
+    uint8_t node;
+    if (!load_node(row, 0, &node) || node >= NODES_MAX)
+        return row_error(l, "row of callees", sqlite3_column_int64(row, 0), "node");
+    l->h->callees[node] = (uint32_t)column_u64(row, 1);
+    return 0;
+}
+
 static int load_loops(void *ctx, sqlite3_stmt *row) {
     struct loader *l = ctx;
     l->h->loops = (column_u64(row, 0) ? LOOP_OPEN : 0) | (column_u64(row, 1) ? LOOP_CLOSED : 0);
@@ -444,6 +453,7 @@ int rundb_load(struct rundb *s, const char *run, struct history *out, struct err
         {"SELECT ops_ok + ops_fail + ops_info, faults FROM runs WHERE id = ?", check_row_counts},
         {"SELECT fault, nodes, links, parameters FROM fault_scopes WHERE run_id = ?", load_scope, "fault_scopes"},
         {"SELECT fault FROM cuts WHERE run_id = ?", load_cut, "cuts"},
+        {"SELECT node, nodes FROM callees WHERE run_id = ?", load_callees, "callees"},
         {"SELECT try, op, node, start_ns, end_ns, outcome FROM tries WHERE run_id = ? ORDER BY try", load_try, "tries"},
         {"SELECT op, network_ns, disk_ns, queue_ns, retry_ns, cpu_ns, client_ns FROM latency_parts WHERE run_id = ?",
          load_parts, "latency_parts"},

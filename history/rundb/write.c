@@ -44,6 +44,7 @@ static const char *const statement_sql[STATEMENTS_COUNT] = {
     [INSERT_PARTS] = "INSERT OR REPLACE INTO latency_parts VALUES (?, ?, ?, ?, ?, ?, ?, ?)",
     [INSERT_TRY] = "INSERT INTO tries (run_id, try, op, node, start_ns, end_ns, outcome) VALUES (?, ?, ?, ?, ?, ?, ?)",
     [INSERT_SCOPE] = "REPLACE INTO fault_scopes (run_id, fault, nodes, links, parameters) VALUES (?, ?, ?, ?, ?)",
+    [INSERT_CALLEES] = "INSERT INTO callees (run_id, node, nodes) VALUES (?, ?, ?)",
     [INSERT_CUT] = "REPLACE INTO cuts (run_id, fault) VALUES (?, ?)",
     [INSERT_CHECK_FIELDS] = "INSERT INTO check_fields (run_id, number, fields_json) VALUES (?, ?, ?)",
     [INSERT_METRIC] = "REPLACE INTO node_metrics (run_id, time_ns, node, series, value) VALUES (?, ?, ?, ?, ?)",
@@ -377,6 +378,14 @@ static bool insert_tries(struct rundb *s, uint64_t run_id, const struct history 
     return true;
 }
 
+static bool insert_callees(struct rundb *s, uint64_t run_id, const struct history *h) {
+    for (uint8_t node = 0; node < NODES_MAX; node++)
+        if (h->callees[node] &&
+            !WRITE_ROW(s, INSERT_CALLEES, int_cell(run_id), node_cell(node), int_cell(h->callees[node])))
+            return false;
+    return true;
+}
+
 static bool insert_parts(struct rundb *s, uint64_t run_id, const struct history *h) {
     for (const struct try_parts *p = h->parts; p && p < h->parts + h->parts_count; p++) {
         if (h->intended_ns[p->op] + parts_sum_ns(p) != h->complete_ns[p->op]) continue; /* an earlier step */
@@ -423,7 +432,7 @@ int rundb_finish(struct rundb *s, const struct run_info *run, const struct histo
     if (rundb_begin_transaction(s, action, e)) return -1;
     struct batch p = {.s = s, .run_id = w->id, .h = h, .done = &w->done};
     bool written = (!h || (batch_write(&p) && insert_tries(s, w->id, h) && insert_parts(s, w->id, h) &&
-                           insert_load(s, w->id, h))) &&
+                           insert_callees(s, w->id, h) && insert_load(s, w->id, h))) &&
                    update_run(s, w->id, run) && insert_checks(s, w->id, checks, checks_count);
     int rc = rundb_end_transaction(s, written ? 0 : rundb_fail(s, e, action), action, e);
     if (h) batch_end(&p, &w->done, rc == 0);

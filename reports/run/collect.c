@@ -150,19 +150,13 @@ static json_t *op_json(json_t *ops, const struct history *h, uint32_t op) {
     return o;
 }
 
-static void tries_add(json_t *ops, const struct history *h) {
+/* Earlier releases stored the first node that was asked, and not the last. A client program may not say which it used. */
+static void set_last_nodes(json_t *ops, const struct history *h) {
     for (uint32_t i = 0; json_object_size(ops) && i < h->tries_count; i++) {
-        const struct try_record *t = &h->tries[i];
         char key[16];
-        snprintf(key, sizeof key, "%u", t->op);
+        snprintf(key, sizeof key, "%u", h->tries[i].op);
         json_t *o = json_object_get(ops, key);
-        if (!o || t->outcome == TRY_SESSION) continue;
-        json_t *text =
-            json_sprintf("%s %s", node_name((uint32_t)node_number(t->node) - 1).text, history_try_names[t->outcome]);
-        json_array_append_new(json_object_get(o, "tries"),
-                              json_pack("{so sb}", "text", text, "answered", t->outcome == TRY_ANSWERED));
-        /* Earlier releases stored the first node that was asked, and not the last. */
-        if (json_integer_at(o, "node")) put(o, "node", json_integer(node_number(t->node)));
+        if (o && h->tries[i].outcome != TRY_SESSION) put(o, "node", json_integer(node_number(h->tries[i].node)));
     }
 }
 
@@ -294,7 +288,7 @@ static json_t *common_json(const struct run_view *v, uint32_t places) {
     if (v->culprit) put(data, "culprit", json_integer(v->culprit - in->checks + 1));
     if (v->is_outage && !v->culprit->ops_count && !is_statistical(&v->culprit->diagnosis))
         put(data, "examples", examples_json(ops, v));
-    tries_add(ops, v->h);
+    set_last_nodes(ops, v->h);
     json_decref(ops);
     return data;
 }
@@ -374,12 +368,22 @@ static json_t *program_texts(const char *folder) {
     return texts;
 }
 
-/* What both the page and the terminal need of a run. */
-static json_t *cluster_json(const struct run_view *v) {
+/* An outage or a missed limit has a diagnosis instead, and its operations are mere examples. */
+static bool can_follow(const struct run_view *v) {
+    const struct check_result *c = v->culprit;
+    if (!c || c->verdict != VERDICT_INVALID || has_diagnosis(c) || outage_of(c, nullptr)) return false;
+    return c->ops_count ? !v->is_outage : c->has_period || check_has(c, TRAIT_ENDS_RUN);
+}
+
+/* What both the page and the terminal need of a run. With logs, it follows the requests of the culprit. */
+static json_t *cluster_json(const struct run_view *v, const struct logs *logs) {
     json_t *options = json_loads(text_or(v->in->run->options_json, "{}"), 0, nullptr);
     uint32_t places = v->in->nodes + (uint32_t)json_integer_at(options, "spares");
-    json_t *data = common_json(v, places < FAULT_ENDPOINTS_MAX ? places : FAULT_ENDPOINTS_MAX);
+    json_t *data = common_json(v, MIN(places, FAULT_ENDPOINTS_MAX));
     put(data, "options", options);
+    if (!logs || !can_follow(v)) return data;
+    const json_t *culprit = json_array_get(json_object_get(data, "checks"), (size_t)(v->culprit - v->in->checks));
+    put(data, "touches", requests_follow(v, places, logs, json_object_get(culprit, "ops")));
     return data;
 }
 
@@ -387,7 +391,7 @@ json_t *outages_json(const struct report_input *in) {
     for (size_t i = 0; i < in->checks_count; i++) {
         if (!outage_of(&in->checks[i], nullptr) && !has_diagnosis(&in->checks[i])) continue;
         struct run_view v = view_of(in, nullptr);
-        return cluster_json(&v);
+        return cluster_json(&v, nullptr);
     }
     return nullptr;
 }
@@ -400,7 +404,13 @@ json_t *story_json(const struct report_input *in) {
         v = view_of(in, end);
         json_decref(end);
     }
-    json_t *data = cluster_json(&v);
+    struct logs logs = {};
+    char folder[PATH_MAX];
+    if (v.culprit->ops_count && in->rundb &&
+        rundb_run_folder(in->rundb, in->run->run, folder, sizeof folder, &(struct error){}) == 0)
+        logs_load(&logs, folder, v.h);
+    json_t *data = cluster_json(&v, &logs);
+    logs_free(&logs);
     if (!has_diagnosis(v.culprit)) return data;
 
     /* The reason has these words with the bare name of the fault. */
@@ -417,7 +427,7 @@ static json_t *page_json(const struct report_input *in) {
     struct logs logs = {};
     /* The page of a span is in a subfolder of the run's. */
     logs_load(&logs, text_printf(in->span.end_ns ? "%s/.." : "%s", in->folder), v.h);
-    json_t *data = cluster_json(&v);
+    json_t *data = cluster_json(&v, &logs);
     if (v.culprit) put(data, "hints", log_hints_json(&v, &logs, explanation));
     put(data, "lists", lists_json(&v, &logs));
     put(data, "run", run_json(in));

@@ -55,10 +55,11 @@ local function together(c)
   if not t then return nil end
   if t.needed == "no" then return ("The run still fails if %d faults are left out together."):format(spare) end
   if t.needed == "unknown" then
-    return ("Each of %d faults can be left out alone. Whether all of them can is unknown."):format(spare)
+    return needed_faults(c)[1] and "It may need more faults. Run `harrow shrink last`." or
+      "No cause found yet. Run `harrow shrink last`."
   end
-  return ("Each of %d faults can be left out alone, but %snot all of them: %s."):format(spare,
-    t.needed == "yes" and "" or "probably ", evidence(t, "them"))
+  return ("The failure %sneeds at least one of %d faults, but no particular one: %s."):format(
+    t.needed == "yes" and "" or "probably ", spare, evidence(t, "them"))
 end
 
 local function runs(c)

@@ -7,16 +7,16 @@ local common = require "reports.run.common"
 local diagnosis = require "reports.run.diagnosis"
 local lanes = require "reports.run.lanes"
 local outage = require "reports.run.outage"
+local requests = require "reports.run.requests"
 local scene = require "reports.run.scene"
 local story = require "reports.run.story"
 
 local CHECKS_MAX = 5 -- that get a section
-local NOTES_MAX, OPS_MAX, TRIES_MAX, FAULTS_MAX, CHANGES_MAX = 6, 6, 4, 7, 8 -- in the list of events
+local NOTES_MAX, FAULTS_MAX, CHANGES_MAX = 6, 7, 8 -- in the list of events
 local CONTEXT_OPEN, LINES_OPEN = 5, 2 -- of faults and roles, and of log lines; the others show on request
 local CLAUSES_MAX = 4 -- of a cycle that is told in one sentence
-local OP_BYTES_MAX, LINE_BYTES_MAX = 120, 600
+local LINE_BYTES_MAX = 600
 local LEAD_IN = 15 -- seconds: the events begin at most this long before the failure
-local LONG_OP = 0.1 -- seconds: the start of such an operation is an event, too
 local STATUS_LAG = 0.5 -- seconds: harrow may learn this late of a third-party node's role
 
 local failure = {}
@@ -76,8 +76,13 @@ function failure.facts(data)
   end)
   if #settings > 0 then add("settings", html.value(table.concat(settings, " "))) end
   if data.run and data.run.mutant then add("planted bug", html.value(data.run.mutant)) end
+  local touching = requests.faults(data)
   if not data.culprit.has_time then
     add("faults in the run", text.count(#data.faults))
+  elseif touching[1] then
+    local others = #data.faults - #touching
+    add("touched by", html.value(table.concat(list.pluck(touching, "title"), "; ")),
+      others > 0 and "of " .. text.plural(#data.faults, "fault"))
   elseif #active > 0 then
     local has_ended = list.find(active, function(fault) return fault.stop < span.stop - 1e-3 end)
     add(has_ended and "faults in that period" or "faults at that time", titles(active, span))
@@ -108,37 +113,23 @@ local function notes(data)
   return #items > 0 and { html.h3 "Notes", html.ul { class = "notes", items, more } }
 end
 
-local function op_events(add, check)
-  local ops = scene.essential(check)
-  for i, op in ipairs(ops) do
-    if i <= OPS_MAX / 2 or i > #ops - OPS_MAX / 2 then
-      local was_retried = #op.tries > 1 and list.find(op.tries, function(try) return not try.answered end)
-      local tries = was_retried and ("; %d tries: %s%s"):format(#op.tries, #op.tries > TRIES_MAX and "… " or "",
-        table.concat(list.pluck(common.last(op.tries, TRIES_MAX), "text"), ", "))
-      local remark = quiet { op.error and { html.value(op.error), "; " }, "client ", op.client, tries }
-      if op.stop and op.stop - op.start >= LONG_OP then
-        add(op.start, 0, { common.op_link(op), " client ", op.client, " begins" }, "op")
-      end
-      add(op.stop or op.start, op.node, { common.op_link(op), " ", html.code(html.clip(op.text, OP_BYTES_MAX)), " ",
-        common.outcome(op.status), op.remark and { " ", html.b(html.value(op.remark)) }, remark }, "op")
-    end
-  end
-  return check.ops_count - math.min(#ops, OPS_MAX)
-end
+local function fault_dot(fault) return common.dot(lanes.fault_colour(fault)) end
 
 local function fault_events(add, data)
   local faults = scene.faults_until(data, data.failure)
   local recent = list.filter(faults, function(fault) return fault.stop >= data.failure.start - LEAD_IN end)
-  for _, fault in ipairs(scene.closest(recent, data.failure, FAULTS_MAX)) do
+  local touching = requests.faults(data)
+  local shown = touching[1] and touching or scene.closest(recent, data.failure, FAULTS_MAX)
+  for _, fault in ipairs(shown) do
     local is_later = data.failure.is_outage and fault.start > data.failure.stop - scene.ROUNDING
-    add(fault.start, 0, { common.dot(lanes.fault_colour(fault)), html.b(html.value(lanes.fault_text(fault))), quiet {
+    add(fault.start, 0, { fault_dot(fault), html.b(html.value(lanes.fault_text(fault))), quiet {
       fault.count > 1 and fault.count .. " times on top of each other, ",
       fault.healed and fault.stop < data.duration and "until " .. common.moment(fault.stop) or "to the end of the run",
       is_later and "; it began only at the end of that period" or
         fault.stop >= data.failure.stop and ", still active at the failure",
     } })
   end
-  return #faults - math.min(#recent, FAULTS_MAX)
+  return #faults - #shown
 end
 
 -- Returns nil for a change that the story does without, such as a follower's next term.
@@ -195,7 +186,6 @@ local function event_list(data)
   local left_out = list.map({
     { fault_events(add, data), "other fault" },
     { role_events(add, data), "other change of a role", "other changes of roles" },
-    { op_events(add, data.culprit), "offending operation" },
   }, function(part) return part[1] > 0 and text.plural(table.unpack(part)) end)
   line_events(add, data.hints)
   events = list.sorted(events, function(event) return event.start end)
@@ -297,7 +287,7 @@ local function evidence(data, check, has_story)
     check.outage and { outage.section(data, check), has_story and data.traffic },
     is_output and words and { check.verdict ~= "valid" and html.h3 "Output", words },
     check.picture and { orders(check.picture), cycle(check.picture) },
-    has_story and { notes(data), event_list(data) },
+    has_story and { data.touches and requests.section(data, check, fault_dot), notes(data), event_list(data) },
     #check.ops > 0 and op_table(data, check),
     not is_output and words and (has_picture and common.fold("As the terminal shows it", words) or words),
   }

@@ -5,7 +5,7 @@
 #include "base/json.h"
 #include "reports/run/run.h"
 
-enum { LINES_MAX = 8, CONTRASTED_MAX = 5, RARE_COUNT_MAX = 5 };
+enum { LINES_MAX = 8, CONTRASTED_MAX = 5, RARE_COUNT_MAX = 5, TRY_LINES_MAX = 2 };
 #define LEAD_IN_NS (15 * NS_PER_S) /* a line is at most this long before the failure */
 #define AFTER_NS (NS_PER_S / 2)    /* a node often notices just after the failure what went wrong */
 
@@ -16,15 +16,25 @@ struct kind {                       /* the lines of one node that have the same 
     double score;
 };
 
-static double score_of(const struct run_view *v, const struct kind *k) {
+static int telling_words(const char *text) {
     static const char *const telling[] = {"leader", "primary", "master",  "elect",    "stepp",   "quorum",   "lease",
                                           "expire", "revok",   "truncat", "conflict", "corrupt", "slow",     "stall",
                                           "warn",   "error",   "fatal",   "panic",    "timeout", "timed out"};
+    int count = 0;
+    for (size_t i = 0; i < sizeof telling / sizeof *telling && count < 2; i++)
+        count += strcasestr(text, telling[i]) != 0;
+    return count;
+}
+
+static bool precedes_faults(const struct history *h, const struct log_line *line) {
+    return !line->time_ns || (h->faults_count && line->time_ns < h->faults[0].start_ns);
+}
+
+static double score_of(const struct run_view *v, const struct kind *k) {
     const struct check_result *c = v->culprit;
     if (!k->nearest) return 0;
-    double score = 1, distance = ns_to_seconds(v->failure.end_ns) - ns_to_seconds(k->nearest->time_ns);
-    for (size_t i = 0; i < sizeof telling / sizeof *telling && score < 5; i++)
-        if (strcasestr(k->nearest->text, telling[i])) score += 2;
+    double score = 1 + 2 * telling_words(k->nearest->text);
+    double distance = ns_to_seconds(v->failure.end_ns) - ns_to_seconds(k->nearest->time_ns);
     if (k->count <= RARE_COUNT_MAX) score *= 1.5;
     bool is_involved = false;
     for (uint32_t i = 0; i < c->ops_count; i++)
@@ -50,7 +60,7 @@ static struct kind *rank_kinds(const struct run_view *v, const struct logs *logs
         uint64_t *number = map64_put(&numbers, hash_mix(log_pattern(line), line->node) >> 1 | 1, &is_new);
         if (is_new) *number = (*count)++;
         struct kind *k = &kinds[*number];
-        k->is_routine |= !line->time_ns || (h->faults_count && line->time_ns < h->faults[0].start_ns);
+        k->is_routine |= precedes_faults(h, line);
         if (!line->time_ns || line->time_ns + LEAD_IN_NS <= v->failure.start_ns) continue;
         k->count++;
         if (!k->nearest || line->time_ns <= v->failure.end_ns) k->nearest = line;
@@ -76,6 +86,27 @@ static json_t *line_text(const char *text) {
     }
     json_decref(object);
     return raw_text(text_or(fields, text));
+}
+
+/* Of equally telling lines it takes the last, because a stack trace of Python ends with its message. */
+void log_lines_during(const struct history *h, const struct logs *logs, struct span when, uint8_t node, uint32_t used,
+                      json_t *out) {
+    const struct log_line *best[TRY_LINES_MAX] = {}; /* of the node, and of those that it uses */
+    struct map64 routine = {};
+    for (const struct log_line *l = logs->lines; l < logs->lines + logs->count && l->time_ns <= when.end_ns; l++) {
+        if (precedes_faults(h, l)) map64_put(&routine, log_pattern(l), nullptr);
+        if (l->time_ns < when.start_ns || l->node >= NODES_MAX || !(used >> l->node & 1)) continue;
+        if (strcmp(l->program, LOG_OF_HARROW) == 0 || map64_get(&routine, log_pattern(l))) continue;
+        const struct log_line **kept = &best[l->node != node];
+        int least = *kept ? telling_words((*kept)->text) : l->node != node;
+        if (telling_words(l->text) >= least) *kept = l;
+    }
+    map64_free(&routine);
+
+    for (size_t i = 0; i < TRY_LINES_MAX; i++)
+        if (best[i])
+            json_array_append_new(out, json_pack("{sf si so}", "time", ns_to_seconds(best[i]->time_ns), "node",
+                                                 node_number(best[i]->node), "text", line_text(best[i]->text)));
 }
 
 json_t *log_hints_json(const struct run_view *v, const struct logs *logs, const json_t *explanation) {

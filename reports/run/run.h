@@ -41,6 +41,15 @@ json_t *lists_json(const struct run_view *v, const struct logs *logs);
 /* Returns the log lines that may explain the failure. `explanation` may be NULL. */
 json_t *log_hints_json(const struct run_view *v, const struct logs *logs, const json_t *explanation);
 
+/* Appends to `out` the few lines that the nodes in `used` logged in a span, and that no node logged before the first
+ * fault. Those of `node` are preferred. */
+void log_lines_during(const struct history *h, const struct logs *logs, struct span when, uint8_t node, uint32_t used,
+                      json_t *out);
+
+/* Returns the faults that touched the operations of the culprit, or else its nodes, the most telling first. `ops` has
+ * the objects of those operations, to which this adds their tries. */
+json_t *requests_follow(const struct run_view *v, uint32_t places, const struct logs *logs, json_t *ops);
+
 /* Returns the wait of a failed liveness check and what the nodes did in it, or NULL for any other result. */
 json_t *outage_json(const struct history *h, const struct check_result *c, uint32_t places);
 json_t *outages_json(const struct report_input *in); /* all that outage.lua needs; NULL if it has nothing to say */

@@ -10,6 +10,7 @@ local text = require "reports.text"
 local common = require "reports.run.common"
 local elements = require "reports.run.elements"
 local lanes = require "reports.run.lanes"
+local requests = require "reports.run.requests"
 
 local OPS_MAX = 60
 local HIGH_LANES_MAX, OWN_LANES_MAX = 7, 14 -- of operations; more share the lane of their client
@@ -197,7 +198,11 @@ end
 -- left out, and the faults that it added.
 local function add_context(all, data, check, span, first)
   local active, earlier = scene.faults(data, span)
-  local faults, moments = list.flat { earlier, scene.closest(active, span, FAULTS_MAX) }, {}
+  local touching, moments = check == data.culprit and requests.faults(data) or {}, {}
+  local faults = touching[1] and touching or list.flat { earlier, scene.closest(active, span, FAULTS_MAX) }
+  local left_out = #list.filter(active, function(fault)
+    return not list.find(faults, function(drawn) return drawn.id == fault.id end)
+  end)
   append(all, list.map(faults, function(fault)
     table.insert(moments, fault.start)
     table.insert(moments, math.min(fault.stop, span.stop))
@@ -217,7 +222,7 @@ local function add_context(all, data, check, span, first)
   end
   append(all, nodes)
   table.sort(elected)
-  return list.flat { moments, common.last(elected, LEADERS_MAX) }, #active - FAULTS_MAX, faults
+  return list.flat { moments, common.last(elected, LEADERS_MAX) }, left_out, faults
 end
 
 -- Returns why a node went down at the start of this bar, unless the drawn faults show that.

@@ -3,6 +3,7 @@ local list = require "reports.list"
 local text = require "reports.text"
 local common = require "reports.run.common"
 local outage = require "reports.run.outage"
+local requests = require "reports.run.requests"
 local scene = require "reports.run.scene"
 
 local FAULTS_MAX = 2 -- in a sentence
@@ -24,16 +25,22 @@ function story.title(check)
   return text.capital(check.title or "Failed check") .. (node ~= "" and " on " .. node or "")
 end
 
-local function circumstances(data)
-  local function describe(fault)
-    local has_ended = fault.healed and fault.stop < data.duration
-    return ('"%s" (%s)'):format(fault.title:match "[^\n]*",
-      has_ended and common.period(fault, 3) or "from " .. common.moment(fault.start) .. " on")
-  end
+local function circumstances(data, check)
+  local function describe(fault) return requests.fault_text(data, fault) end
 
   local span = data.failure
   local start, stop = common.moment(span.start), common.moment(span.stop)
   local when = start == stop and "It happened at " .. stop or ("It happened between %s and %s"):format(start, stop)
+  local first = requests.first_fault(data)
+  if first then
+    local lines = check.ops[1] and { first, table.unpack(requests.lines(data, check)) } or { when .. ". " .. first }
+    if #requests.faults(data) > 1 and not check.ops[1] then
+      table.insert(lines, "Before it: " .. text.list(list.map(list.slice(requests.faults(data), 2), describe)) .. ".")
+    end
+    lines[#lines + 1] = requests.other_faults(data)
+    return table.concat(lines, "\n")
+  end
+
   local active, earlier = scene.faults(data, span)
   if active[1] then
     local shown = list.map(scene.closest(active, span, FAULTS_MAX), describe)
@@ -101,7 +108,7 @@ end
 function story.texts(data)
   local check = data.checks[data.culprit]
   local o, d = check.outage, check.diagnosis
-  local reason, first = "", not d and check.has_time and circumstances(data)
+  local reason, first = "", not d and check.has_time and circumstances(data, check)
   if o and outage.shows_whole(check) then -- the check's reason also has the length of the part that counts
     reason = outage.headline(check):gsub("^%u", string.lower) ..
       (check.caveats and "; " .. check.caveats or "") .. "."

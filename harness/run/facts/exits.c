@@ -90,6 +90,7 @@ void collect_exits(const struct runner *r, struct facts *f) {
                              .events = w->activity.events};
     collect_deliveries(r, f);
     for (uint8_t node = 0; node < f->nodes && w->ops->callees; node++) x->callees[node] = w->ops->callees(w, node);
+    memcpy(r->history->callees, x->callees, sizeof x->callees);
 
     const char *invariant = "invariant";
     if (!x->bundled || !x->looks_inside || !(x->violation = w->ops->violation(w, &invariant))) return;

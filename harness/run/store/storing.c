@@ -368,7 +368,8 @@ void record_finish(struct runner *r, struct run_result *out) {
     r->record->info.ops_fail = out->ops_fail;
     r->record->info.ops_info = out->ops_info;
     r->record->info.faults = out->faults;
-    struct report_input in = {&r->record->info, r->history, out->checks, out->checks_count, .nodes = out->nodes};
+    struct report_input in = {&r->record->info,  r->history,          out->checks,
+                              out->checks_count, .nodes = out->nodes, .rundb = r->options->rundb};
     out->outages = report_outages_text(&in);
     out->story = report_story(&in);
     struct error e = {};

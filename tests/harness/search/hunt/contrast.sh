@@ -50,7 +50,7 @@ if [ "${1:-}" = timings ]; then
     expect_says "the long pause is needed" "$out" 'yes +6 of 6 +0 of 10 +0 of 10 +2.25 to 3.45 s: .*pause'
     expect "each of the others is not" [ "$(grep -cE '^  no +- +1 of 1 ' <<<"$out")" = 3 ]
     expect_says "but one of them is" "$out" \
-        'Each of 3 faults can be left out alone, but not all of them: 0 of 10 runs fail'
+        'needs at least one of 3 faults, but no particular one: 0 of 10 runs fail'
     expect_says "the line of the cause is shown, as text" "$out" 'dropped the <b>lease</b> \[2J after'
     expect "lines that differ only in numbers and ids are not" [ "$(grep -c 'tick after' <<<"$out")" = 0 ]
     page=$(cat store/*/report.html)
