@@ -1,8 +1,10 @@
--- The page of a hunt, with its causes and its coverage, and the coverage as text. The data is that of `hunt --json`.
+-- The page of a hunt, with its table and its coverage, and the coverage as text. The data is that of `hunt --json`.
 local chart = require "reports.chart"
+local discoveries = require "reports.discoveries"
 local html = require "reports.html"
 local list = require "reports.list"
 local page = require "reports.page"
+local properties = require "reports.properties"
 local text = require "reports.text"
 
 local TEXT_ROWS_MAX = 5
@@ -22,7 +24,7 @@ end
 
 local function growth_text(growth)
   local runs = growth and growth.recent_runs or 0
-  if runs == 0 then return "too few runs to tell whether that still grows" end
+  if runs == 0 then return "too few runs to tell whether the coverage still grows" end
   local trend = growth.growing and "still growing" or growth.recent_new > 0 and "hardly growing" or "no longer growing"
   return ("%s: the last %s added %d"):format(trend, runs == 1 and "run" or runs .. " runs", growth.recent_new)
 end
@@ -32,7 +34,7 @@ local function reached_text(program)
     100 * program.reached // math.max(program.blocks, 1))
 end
 
--- Returns what there is to say after the blocks that each program reached.
+-- Returns the lines that follow those of the programs.
 local function remarks(coverage)
   local logs, left_out = coverage.log_lines or {}, coverage.left_out or {}
   return list.present(list.flat {
@@ -46,8 +48,6 @@ local function remarks(coverage)
     { left_out[1] and "not counted as the system's own: " .. table.concat(left_out, ", ") },
   })
 end
-
-function hunt.cause_text(group) return group.id and ("%s (%s)"):format(group.id, group.title) or group.name end
 
 function hunt.coverage(coverage)
   local programs = list.map(coverage.programs, function(p) return p.name .. ": reached " .. reached_text(p) end)
@@ -66,68 +66,58 @@ function hunt.unreached(coverage)
   end))
 end
 
-function hunt.common_text(common)
-  return ("%d of %d such seeds have %s, but only %d of %s"):format(common.seeds_with, common.seeds,
-    table.concat(common.any_of, " or "), common.other_seeds_with, text.plural(common.other_seeds, "other"))
+function hunt.all_moments_text(count)
+  return count == 1 and "The marked event occurred." or ("All %d marked events occurred."):format(count)
 end
 
 function hunt.known_text(known)
   if known.count == 0 then return ('no seed had a cause with "%s"'):format(known.text) end
   local stuck = known.without_progress > 0
-    and ("; %d also lacked progress, which may follow from it"):format(known.without_progress) or ""
+    and ("; in %d of them, the cluster also stopped making progress, which this bug may explain"):format(known.without_progress) or ""
   return ("%s, first seed %d%s"):format(text.plural(known.count, "seed"), known.seed, stuck)
 end
 
--- Returns the members of an object, the largest `count` first. Each gets its key as its `name`.
-local function by_count(groups)
-  local all = list.map(list.keys(groups), function(name)
-    groups[name].name = name
-    return groups[name]
-  end)
-  return list.sorted(all, function(group) return -group.count end)
-end
-
-local function common_part(common)
-  return common and { html.p { hunt.common_text(common), "." }, page.command("Avoid", common.avoid) }
-end
-
-local function bar_of(h, group)
-  local name = group.id and { html.b(group.title), " ", html.value(group.id) } or html.b(html.value(group.name))
-  return chart.bars({ { name = name, value = group.count, marked = true,
-    text = text.plural(group.count, "seed") } }, h.seeds_run)
-end
-
 local function known_section(h)
-  local all = by_count(h.known)
-  return all[1] and page.section { title = "Known causes", note = "they do not fail the hunt",
-    list.map(all, function(known)
-      return html.div {
-        class = "cause",
-        bar_of(h, known),
-        html.p { text.capital(hunt.known_text(known)), "." },
-        list.map(by_count(known.causes), function(cause) return html.p { "Seed " .. cause.seed, ": ", cause.why } end),
-        known.count > 0 and page.command("Replay", h.replays[known.name]),
-        common_part(known.common),
-      }
-    end) }
+  local all = list.sorted(properties.named(h.known), function(known) return -known.count end)
+  local rows = list.map(all, function(known)
+    return { html.b(html.value(known.name)), {
+      html.div { text.capital(hunt.known_text(known)), "." },
+      list.map(properties.causes(known), function(cause) return html.div { "Seed " .. cause.seed, ": ", cause.why } end),
+      known.count > 0 and page.command("Replay", h.replays[known.name]),
+      known.common and { html.div { properties.common_text(known.common), "." }, page.command("Avoid", known.common.avoid) },
+    } }
+  end)
+  return rows[1] and page.section { class = "stacked properties", title = "Known causes",
+    note = "they do not fail the hunt", page.table({ "name", "seeds" }, rows) }
 end
 
-local function groups_section(h, title, verdict, groups)
-  return groups[1] and page.section { class = verdict, title = title, list.map(groups, function(group)
-    local replay = h.replays[group.name]
-    local is_first = h.report and group.seed == h.first_failure_seed
-    local seed, why = "Seed " .. group.seed, group.why
-    if why:find(group.name .. ": ", 1, true) == 1 then why = why:sub(#group.name + 3) end
-    return html.div {
-      class = "cause",
-      bar_of(h, group),
-      html.p { h.reports[group.run] and html.a { href = ("./%s/report.html"):format(group.run), seed } or seed, ": ",
-        why },
-      replay and page.command("Replay", replay),
-      is_first and h.shrunk and page.command("Shrunk", h.shrunk),
-      common_part(group.common),
-    }
-  end) }
+local function table_sections(h)
+  local view = { table = page.table, command = page.command, seeds = h.seeds_run }
+  function view.href(run) return h.stored[run].report and ("./%s/report.html"):format(run) end
+  function view.more(cause) return h.shrunk and cause.run == h.run and page.command("Shrunk", h.shrunk) end
+  local checks, faults = properties.checks_html(h, view), properties.faults_html(h, view)
+  return checks and page.section { id = "checks", class = "stacked properties", title = "Checks", checks },
+    faults and page.section { id = "faults", class = "faults", title = "Faults", faults }
+end
+
+local function trend_section(h)
+  local trend = discoveries.text(h)
+  return trend and page.section { id = "trend", title = "Is the hunt still finding anything?",
+    html.p { class = "answer", trend }, html.div { class = "cards fitted", discoveries.charts(h) } }
+end
+
+local function tests_section(h)
+  local rows = list.map(h.test_failures, function(group)
+    return { text.count(group.count), html.value(group.test), group.message, not h.suggested_line
+      and (group.allowed and page.chip("valid", "allowed") or page.chip("invalid", "not allowed")) }
+  end)
+  return rows[1] and page.section { id = "tests", class = "properties", title = "Tests that failed during faults",
+    page.table({ { "seeds", class = "r" }, "test", "failure", { "", class = "t" } }, rows),
+    h.suggested_line and {
+      html.p { "harrow cannot tell which of these are bugs. Add this line to the target, and keep only the failures ",
+        "that faults may cause. Any other failure is then invalid." },
+      page.command("Add", h.suggested_line),
+    } }
 end
 
 local function coverage_section(coverage)
@@ -162,9 +152,9 @@ local function moments_section(h)
   local names = list.sorted(list.keys(h.moments), function(name) return h.moments[name] end)
   local never = #list.filter(names, function(name) return h.moments[name] == 0 end)
   return names[1] and page.folded {
-    id = "moments", title = "Marked moments", open = h.seeds_failed == 0,
+    id = "moments", title = "Marked moments", open = h.seeds_failed == 0 and never > 0,
     note = never > 0 and ("%d of %d never happened, so they were not tested"):format(never, #names)
-      or "all were seen; they say nothing about other code",
+      or hunt.all_moments_text(#names),
     chart.bars(list.map(names, function(name)
       local runs = h.moments[name]
       local count = runs > 0 and text.plural(runs, "run") or "never"
@@ -174,14 +164,15 @@ local function moments_section(h)
 end
 
 function hunt.write(h)
-  local causes, seeds = by_count(h.causes), text.plural(h.seeds_run, "seed")
-  local title = causes[1] and causes[1].title
-  local failed = ("%s%d of %s failed, with %s"):format(title and title .. (causes[2] and " and more: " or ": ") or "",
-    h.seeds_failed, seeds, text.plural(#causes, "cause"))
+  local causes, seeds = properties.causes(h), text.plural(h.seeds_run, "seed")
+  local title = causes[1] and not causes[2] and causes[1].title
+  local failed = ("%s of %s failed"):format(text.count(h.seeds_failed), seeds)
+  failed = causes[2] and ("%s, with %d causes"):format(failed, #causes) or title and title .. ": " .. failed or failed
   local passed = h.seeds_run == 0 and "No seed was run"
     or h.seeds_known > 0 and ("No new failure in %s, but %d with known causes"):format(seeds, h.seeds_known)
     or h.seeds_unknown == 0 and "No failure in " .. seeds
     or ("No failure, but no verdict for %d of %s"):format(h.seeds_unknown, seeds)
+  local checks, faults = table_sections(h)
   return page.render {
     kind = "hunt",
     about = { text.scenario(h.scenario), h.mutant or h.target,
@@ -190,13 +181,13 @@ function hunt.write(h)
     headline = causes[1] and failed or passed, title = title,
     lead = h.why_unknown ~= "" and text.capital(h.why_unknown) .. ".",
     command = h.command,
-    groups_section(h, "Causes", "invalid", causes),
+    checks,
     known_section(h),
-    h.notes[1] and page.section { class = "unknown", title = "Notes", list.map(list.pluck(h.notes, "line"), html.p) },
-    (h.failed_tests or "") ~= "" and page.section { title = "Tests that failed", html.pre(h.failed_tests) },
     h.untested[1] and page.section { class = "unknown", title = "Not tested", list.map(h.untested, html.p) },
-    groups_section(h, "Undecided seeds", "unknown", by_count(h.undecided_reasons)),
-    groups_section(h, "Seeds that did not exercise a check or a fault", "unknown", by_count(h.not_exercised_reasons)),
+    h.notes[1] and page.section { class = "unknown", title = "Notes", list.map(list.pluck(h.notes, "line"), html.p) },
+    tests_section(h),
+    trend_section(h),
+    faults,
     h.coverage and coverage_section(h.coverage),
     moments_section(h),
   }

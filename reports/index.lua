@@ -1,12 +1,15 @@
 -- The index of a run database: the latest job, then trends, then the other results.
 --
 -- Its rows are as in `harrow runs --json` and in the journal of results. The rows that one command has written to the
--- journal have the same `job`, which begins with the time of writing.
+-- journal have the same `job`, which begins with the time of writing. A row of a hunt or a test also has the keys of
+-- `properties-json` and `seeds_failed`, and its `why` has the remaining lines. In a row of an earlier release, `why`
+-- has the first failure instead.
 local html = require "reports.html"
 local list = require "reports.list"
 local page = require "reports.page"
 local baseline = require "reports.table.baseline"
 local margins = require "reports.table.margins"
+local properties = require "reports.properties"
 local text = require "reports.text"
 
 local TREND_POINTS_MAX = 100
@@ -27,9 +30,13 @@ local function setup_of(row)
   return row.target and ("%s, %s%s"):format(row.target, row.world, row.settings or "") or ""
 end
 
-local function link(folder, path, label)
+local function href(folder, path)
   local file = io.open(folder .. "/" .. path)
-  return file and file:close() and html.a { href = "./" .. path, label }
+  return file and file:close() and "./" .. path
+end
+
+local function link(folder, path, label)
+  return href(folder, path) and html.a { href = "./" .. path, label }
 end
 
 local function report_link(folder, run, label)
@@ -44,10 +51,24 @@ local function sentence(line)
   return { parts, (line:gsub("[^`]*`[^`]*`", "")) }
 end
 
+local function seeds_text(row)
+  local seeds = text.plural(row.seeds or 0, "seed")
+  return (row.seeds_failed or 0) > 0 and ("%s of %s"):format(text.count(row.seeds_failed), seeds) or seeds
+end
+
+-- Names the causes of a row, each with a link to its run.
+local function causes_line(folder, row)
+  local causes = list.map(properties.causes(row), function(cause, i)
+    local title = html.value(cause.title or cause.name)
+    return { i > 1 and ", ", report_link(folder, cause.run, title) or title, cause.title and { " (", cause.check, ")" } }
+  end)
+  return causes[1] and { (row.seeds_failed or 0) > 0 and seeds_text(row) .. " failed: ", causes }
+end
+
 local function results_table(folder, rows)
   return page.table(COLUMNS, list.map(rows, function(row)
-    local shrunk = report_link(folder, row.shrunk, "shrunk")
-    local why = {}
+    local shrunk, causes = report_link(folder, row.shrunk, "shrunk"), causes_line(folder, row)
+    local why = { causes and { html.br {}, html.small(causes) } }
     for line in ((row.kind == "test" or not is_valid(row)) and row.why or ""):gmatch "[^\n]+" do
       local command = line:match "^  (.*)" -- commands and paths are indented
       table.insert(why, { html.br {}, html.small(command and html.code(command) or sentence(line)) })
@@ -112,12 +133,27 @@ local function headline_of(job)
   local failed, unknown = #list.filter(job, has_failed), #job - #list.filter(job, is_valid)
   local verdict = failed > 0 and "invalid" or unknown > 0 and "unknown" or "valid"
   local subject = "The latest " .. (job[1].kind or "run")
-  if not job[2] then
+  if not job[2] and (job[1].seeds_failed or 0) > 0 then
+    return verdict, ("%s failed in %s"):format(subject, seeds_text(job[1]))
+  elseif not job[2] then
     return verdict, subject .. ({ valid = " passed", invalid = " failed", unknown = " has no verdict" })[verdict]
   elseif verdict == "valid" then
     return verdict, ("%s passed all %d scenarios"):format(subject, #job)
   end
   return verdict, ("%s: %d failed, %d unknown, %d valid"):format(subject, failed, unknown - failed, #job - unknown)
+end
+
+-- The table of a test that has passed is folded, unless the job has no other.
+local function table_section(folder, row, is_alone)
+  local view = { table = page.table, command = page.command, seeds = row.seeds }
+  function view.href(run) return href(folder, run .. "/report.html") end
+  local checks, faults = properties.checks_html(row, view), properties.faults_html(row, view)
+  local section = (is_valid(row) and not is_alone) and page.folded or page.section
+  return checks and section {
+    class = not is_valid(row) and row.verdict, title = text.scenario(row.file),
+    note = ("%s; %s%s"):format(setup_of(row), seeds_text(row), has_failed(row) and row.seeds_failed > 0 and " failed" or ""),
+    html.div { class = "stacked properties", checks }, faults and html.div { class = "faults", faults },
+  }
 end
 
 local function changes_section(row)
@@ -144,11 +180,12 @@ function index.write(store)
   local others = list.filter(rows, function(row) return not is_latest(row) end)
   local rest = list.filter(others, function(row) return not has_failed(row) end)
   p.verdict, p.headline = headline_of(job)
-  p.lead = job[1].kind == "hunt" and link(store.folder, "hunt.html", "Its causes and its coverage")
+  p.lead = job[1].kind == "hunt" and link(store.folder, "hunt.html", "The page of this hunt")
   p[1] = page.section { id = "latest", class = "stacked", results_table(store.folder, job) }
   local limited, regression = list.pluck(job, "margins"), job[1].changes and baseline.title(job[1].changes)
   if regression and not job[2] then p.headline, p.lead = regression, baseline.headline(job[1].changes) .. "." end
-  p[2] = list.map(job, changes_section)
+  p[2] = { list.map(job, changes_section),
+    list.map(job, function(row) return table_section(store.folder, row, not job[2]) end) }
   p[3] = limited[1] and page.section { id = "limits", title = "Limits", margins.html(limited) }
   p[4] = trends(rows)
   p[5] = folded_results(store.folder, "Other failures", list.filter(others, has_failed))

@@ -78,12 +78,12 @@ const char *latency_worthless(const struct history *h, uint64_t main_ns);
 enum case_result { CASE_PASSED, CASE_FAILED, CASE_ERROR, CASE_SKIPPED, CASE_RESULTS };
 /* Returns a test case for the arrays below. `detail` says what happened and how to reproduce it, and may be NULL. The
  * caller may append the paths of reports to the member "reports". The summary shows a passed case only if its
- * member "notable" is true. */
+ * member "notable" is true, and no case with "in_table", for which the table of its test stands. */
 json_t *test_case_json(const char *file, const char *name, double seconds, enum case_result result, const char *detail);
 /* `notes` is the key of that name in the result of a hunt or a suite, or NULL. */
 [[nodiscard]] int report_junit(const char *path, const json_t *cases, const json_t *notes, struct error *e);
-/* Appends to the file. `margins` is the table of a suite's limits, or NULL. */
-[[nodiscard]] int report_summary(const char *path, const json_t *cases, const json_t *notes, const char *margins,
+/* Appends to the file. `tests` is as reports/summary.lua describes it, or NULL. */
+[[nodiscard]] int report_summary(const char *path, const json_t *cases, const json_t *notes, const json_t *tests,
                                  struct error *e);
 void report_annotations(FILE *out, const json_t *cases, const json_t *notes);
 const char *note_line(const json_t *note); /* its text, with the number of its runs */

@@ -30,11 +30,11 @@ function printer:describe(term, text, indent)
   self:wrap(term .. (" "):rep(indent - #term), text)
 end
 
--- Calls print_item for each item. A brief printer stops after `limit` items, and says so.
-function printer:each(items, limit, print_item)
+-- Calls print_item for each item. A brief printer stops after `limit` items, and says so after `indent`.
+function printer:each(items, limit, print_item, indent)
   local shown = self.brief and #items > limit + 1 and limit or #items
   for i = 1, shown do print_item(items[i]) end
-  if shown < #items then self:line("  and %d more; --verbose prints them", #items - shown) end
+  if shown < #items then self:line("%sand %d more; --verbose prints them", indent or "  ", #items - shown) end
 end
 
 local terminal = {}

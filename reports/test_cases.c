@@ -112,23 +112,25 @@ static void summarize_cases(FILE *out, const json_t *cases, enum case_result r) 
     size_t i, count = 0;
     const json_t *c;
     json_array_foreach(cases, i, c) {
-        if (result_of(c) == r && (r != CASE_PASSED || json_true_at(c, "notable")) && count++ < SHOWN_MAX)
+        bool is_due = r == CASE_PASSED ? json_true_at(c, "notable") : !json_true_at(c, "in_table");
+        if (result_of(c) == r && is_due && count++ < SHOWN_MAX)
             fprintf(out, "<p><b>%s</b>: %s</p>\n\n<pre>%s</pre>\n\n", html(json_text_at(c, "name")), words[r],
                     html(json_text_at(c, "detail")));
     }
     if (count > SHOWN_MAX) fprintf(out, "And %zu more: %s.\n\n", count - SHOWN_MAX, words[r]);
 }
 
-int report_summary(const char *path, const json_t *cases, const json_t *notes, const char *margins, struct error *e) {
+int report_summary(const char *path, const json_t *cases, const json_t *notes, const json_t *tests, struct error *e) {
     FILE *out = fopen(path, "a");
     if (!out) return error_set(e, "cannot write %s: %s", path, strerror(errno));
     fprintf(out, "### harrow %s", HARROW_VERSION);
     for (enum case_result r = CASE_PASSED; r < CASE_RESULTS; r++)
         fprintf(out, "%s %zu %s", r ? "," : ":", count_cases(cases, r), words[r]);
     fputs("\n\n", out);
+    if (tests) fputs(render_text("summary.problems", tests), out);
     for (enum case_result r = CASE_FAILED; r < CASE_RESULTS; r++) summarize_cases(out, cases, r);
     if (json_array_size(notes)) fprintf(out, "<pre>%s</pre>\n\n", html(note_lines(notes)));
-    if (margins && *margins) fprintf(out, "<p><b>Limits</b></p>\n\n<pre>%s</pre>\n\n", xml(margins));
+    if (tests) fputs(render_text("summary.rest", tests), out);
     summarize_cases(out, cases, CASE_PASSED);
     texts_free();
     return file_close(out) ? error_set(e, "cannot write %s: %s", path, strerror(errno)) : 0;

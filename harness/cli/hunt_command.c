@@ -60,7 +60,8 @@ static void store_if_missing(const struct cli *c, const struct hunt *h, bool shr
     struct pool_report v;
     for (size_t i = 0; report_violation(f, i, &v); i++) {
         json_t *cause = json_text(v.cause);
-        json_object_set_new(json_object_get(h->causes, json_string_value(cause)), "run", json_text_or_null(f->run));
+        json_object_set_new(json_object_get(h->properties.causes, json_string_value(cause)), "run",
+                            json_text_or_null(f->run));
         json_decref(cause);
     }
 }
@@ -191,7 +192,7 @@ static void print_verdict(FILE *out, const json_t *hunt) {
         print_fitted(out, "%s  %s\n", i ? "" : "not tested:\n", json_string_value(json_array_get(untested, i)));
     fprintf(out, "verdict  %s: no seed failed%s\n",
             cli_verdict_text(cli_parse_verdict(json_text_at(hunt, "verdict")), out),
-            json_integer_at(hunt, "seeds_known") ? ", except by known causes" : "");
+            json_integer_at(hunt, "seeds_known") ? ", apart from known causes" : "");
     if (*why_unknown(hunt)) print_fitted(out, "why      %s\n", why_unknown(hunt));
 }
 
@@ -207,16 +208,13 @@ static void print_hunt(const struct cli *c, json_t *hunt) {
     if (!c->quiet) cpu_print(out, json_object_get(more, "cpu"), json_number_at(hunt, "seeds_per_cpu_minute"));
     findings_print(out, json_object_get(hunt, "findings"));
     if (json_true_at(hunt, "interrupted")) fprintf(out, "interrupted\n");
-    if (failed) cli_print_text(c, "results.causes", hunt);
-    cli_print_text(c, "results.known_causes", hunt);
-    if (!c->quiet && (!failed || c->given[OPTION_KEEP_GOING]))
-        cli_print_text(c, "results.missed_moments", json_object_get(hunt, "moments"));
+    bool is_full = !c->quiet && (!failed || c->given[OPTION_KEEP_GOING]); /* the hunt did not end at a failure */
+    cli_print_text(c, is_full ? "results.hunt" : "results.hunt_problems", hunt);
     const json_t *coverage = json_object_get(hunt, "coverage");
     if (!c->quiet && json_is_object(coverage)) {
         print_indented(out, render_text("hunt.coverage", coverage), "");
-        if (!failed || c->given[OPTION_KEEP_GOING]) fputs(render_text("hunt.unreached", coverage), out);
+        if (is_full) fputs(render_text("hunt.unreached", coverage), out);
     }
-    cli_print_text(c, "results.unknown_seeds", hunt);
     print_indented(out, json_text_at(more, "failed_tests"), "");
     note_counts_print(out, hunt, "note     ");
     if (!failed) print_verdict(out, hunt);
@@ -234,7 +232,7 @@ static int write_junit(const char *path, json_t *hunt, struct error *e) {
         char *name = title ? xformat("%s (%s)", title, json_text_at(group, "id")) : xstrdup(cause);
         char *detail = xformat("%s%sseed %lld: %s\n  %s\n%lu seed%s failed like this\n", title ? title : "",
                                title ? ", " : "", json_integer_at(group, "seed"), json_text_at(group, "why"),
-                               json_text_at(replays, cause), count, plural(count));
+                               json_text_at(group, "replay"), count, plural(count));
         json_array_append_new(cases, test_case_json(file, name, 0, CASE_FAILED, detail));
         free(detail);
         free(name);
@@ -272,18 +270,6 @@ static json_t *hunt_command_json(const struct cli *c, const struct hunt *h) {
     return command;
 }
 
-/* Returns the set of the causes' stored runs that have a report. */
-static json_t *runs_with_reports(const struct cli *c, const struct hunt *h) {
-    json_t *runs = json_object(), *group;
-    const char *cause;
-    json_object_foreach(h->causes, cause, group) {
-        char *report = store_report_path(cli_rundb_path(c), json_text_at(group, "run"));
-        if (report) json_object_set_new(runs, json_text_at(group, "run"), json_true());
-        free(report);
-    }
-    return runs;
-}
-
 /* A hunt that has stored nothing creates no folder for its page. If it stopped at a failure, the output names
  * only that run's page. */
 static void write_page(const struct cli *c, const struct hunt *h, json_t *hunt) {
@@ -292,7 +278,6 @@ static void write_page(const struct cli *c, const struct hunt *h, json_t *hunt) 
     json_object_set_new(hunt, "page", json_null());
     remove(path); /* it would be taken for the page of this hunt */
     if (c->given[OPTION_NO_REPORT] || !is_folder(cli_rundb_path(c))) return;
-    json_object_set_new(json_object_get(hunt, UNPRINTED), "reports", runs_with_reports(c, h));
     json_object_set_new(json_object_get(hunt, UNPRINTED), "command", hunt_command_json(c, h));
     if (render_file("hunt.write", hunt, path, nullptr, &e)) {
         fprintf(cli_out(c), "note     %s\n", e.text);
@@ -318,15 +303,19 @@ static int finish_hunt(const struct cli *c, struct hunt *h) {
     if (c->given[OPTION_JUNIT] && write_junit(c->given[OPTION_JUNIT], hunt, &e))
         status = cli_write_failed(status, c, &e);
     if (f && finish_failure(c, h, &stored, &shrunk, &e)) status = cli_write_failed(status, c, &e);
+    if (f)
+        properties_add_json(&h->properties, &h->options, h->batch.store, hunt); /* a run may have been stored since */
     enum verdict verdict = cli_parse_verdict(json_text_at(hunt, "verdict"));
     if (f && stored.verdict != verdict) /* a higher seed is worse */
         fprintf(cli_out(c), "\nverdict  %s: %lu seed%s failed in the hunt, although the run above is %s\n",
                 cli_verdict_text(verdict, cli_out(c)), h->failed, plural(h->failed), verdict_name(stored.verdict));
-    cli_log_result(c, h->options.scenario_name, &h->options,
-                   json_pack("{s:o, s:f, s:s, s:I, s:o, s:s*}", "why", json_text(f ? f->why : why_unknown(hunt)),
-                             "wall_seconds", h->batch.wall_seconds, "verdict", json_text_at(hunt, "verdict"), "seeds",
-                             json_integer_at(hunt, "seeds_run"), "run", json_text(stored.run_id), "shrunk",
-                             json_string_at(shrunk, "run")));
+    json_t *row = json_pack("{s:o, s:f, s:s, s:I, s:o, s:s*}", "why", json_text(why_unknown(hunt)), "wall_seconds",
+                            h->batch.wall_seconds, "verdict", json_text_at(hunt, "verdict"), "seeds",
+                            json_integer_at(hunt, "seeds_run"), "run", json_text(stored.run_id), "shrunk",
+                            json_string_at(shrunk, "run"));
+    properties_copy_json(hunt, row);
+    json_object_set(row, "seeds_failed", json_object_get(hunt, "seeds_failed"));
+    cli_log_result(c, h->options.scenario_name, &h->options, row);
     cli_warn_if_rundb_large(c);
     json_object_set_new(hunt, "interrupted", json_boolean(interrupt_count));
     json_object_set_new(hunt, "run", json_text_or_null(stored.run_id));

@@ -1,6 +1,8 @@
 -- Prints the JSON of commands as text. A brief printer gets a summary that fits one screen.
+local discoveries = require "reports.discoveries"
 local hunt_report = require "reports.hunt"
 local list = require "reports.list"
+local properties = require "reports.properties"
 local text = require "reports.text"
 
 local results = {}
@@ -184,66 +186,61 @@ function results.doctor(out, features)
   if out.brief then out:describe("works here", table.concat(working, " ") .. "; --verbose describes them", 15) end
 end
 
--- Returns the values of an object, each with its key as `name`, sorted by their first seed.
-local function groups_of(object)
-  local groups = list.map(list.keys(object), function(name)
-    object[name].name = name
-    return object[name]
-  end)
-  return list.sorted(groups, function(group) return group.seed end)
-end
-
-local function print_common(out, common)
-  if not common then return end
-  out:line("    %s", hunt_report.common_text(common))
-  out:line("    to avoid it: %s", common.avoid)
-end
-
-function results.known_causes(out, hunt)
+local function print_known_causes(out, hunt)
   if next(hunt.known) then out:line("known causes, which do not fail the hunt:") end
-  for _, name in ipairs(list.keys(hunt.known)) do
-    local known = hunt.known[name]
-    out:line("  %s: %s", name, hunt_report.known_text(known))
-    for _, cause in ipairs(groups_of(known.causes)) do out:line("    cause: %s", hunt_report.cause_text(cause)) end
-    print_common(out, known.common)
+  for _, known in ipairs(properties.named(hunt.known)) do
+    out:line("  %s: %s", known.name, hunt_report.known_text(known))
+    for _, cause in ipairs(properties.causes(known)) do out:line("    cause: %s", cause.id or cause.name) end
+    if known.common then
+      out:line("    %s", properties.common_text(known.common))
+      out:line("    to avoid it: %s", known.common.avoid)
+    end
   end
 end
 
-function results.causes(out, hunt)
-  if out.brief and hunt.seeds_failed == 1 and #hunt.failures[1].causes == 1 then return end -- its result follows
-  out:line("%d seed%s failed:", hunt.seeds_failed, hunt.seeds_failed == 1 and "" or "s")
-  out:each(groups_of(hunt.causes), 5, function(cause)
-    local others = cause.count > 1 and (" and %d more like it"):format(cause.count - 1) or ""
-    out:line("  seed %d%s: %s", cause.seed, others, cause.why)
-    out:line("    cause: %s", hunt_report.cause_text(cause))
-    if hunt.seeds_failed > 1 and cause.run then out:line("    stored: %s", cause.run) end
-    print_common(out, cause.common)
-  end)
-end
-
-function results.missed_moments(out, moments)
+local function print_moments(out, moments)
   local all = list.keys(moments)
   local missed = list.filter(all, function(moment) return moments[moment] == 0 end)
   if #missed > 0 then
     out:line("never happened, so not tested:")
     out:each(missed, 4, function(moment) out:line("  %s", moment) end)
   elseif #all > 0 then
-    out:line("moments  %d marked and seen; they say nothing about other code", #all)
+    out:line("moments  %s", hunt_report.all_moments_text(#all))
   end
 end
 
-local function print_reasons(out, seeds, kind, reasons)
-  if seeds == 0 then return end
-  out:line("%s %s %s (verdict unknown):", text.plural(seeds, "seed"), seeds == 1 and "is" or "are", kind)
-  local commonest_first = list.sorted(groups_of(reasons), function(reason) return -reason.count end)
-  out:each(commonest_first, 2, function(reason)
-    out:line("%7d  %s\n         seed %d: %s", reason.count, reason.name, reason.seed, reason.why)
-  end)
+local function print_tables(out, result, checks, faults, margin)
+  if checks[1] then out:line() end
+  properties.print_checks(out, result, checks, margin)
+  if faults[1] then out:line() end
+  properties.print_faults(out, faults, margin)
+  if checks[1] or faults[1] then out:line() end
 end
 
-function results.unknown_seeds(out, hunt)
-  print_reasons(out, hunt.seeds_unknown - hunt.seeds_not_exercised, "undecided", hunt.undecided_reasons)
-  print_reasons(out, hunt.seeds_not_exercised, "not exercised", hunt.not_exercised_reasons)
+local function with_causes(checks) return list.filter(checks, function(row) return row.causes[1] end) end
+
+function results.hunt(out, hunt)
+  print_tables(out, hunt, properties.checks(hunt), properties.faults(hunt), "")
+  print_known_causes(out, hunt)
+  print_moments(out, hunt.moments)
+  local trend = discoveries.text(hunt)
+  if trend then out:line("trend    %s", trend) end
+end
+
+-- For a quiet hunt, and for one that has ended at a failure. The result of that run follows.
+function results.hunt_problems(out, hunt)
+  local is_told_below = out.brief and hunt.seeds_failed == 1 and #hunt.failures[1].causes == 1
+  if not is_told_below then properties.print_checks(out, hunt, with_causes(properties.checks(hunt)), "") end
+  print_known_causes(out, hunt)
+end
+
+function results.test(out, test) print_tables(out, test, properties.checks(test), properties.faults(test), "    ") end
+
+-- For a test among others that has not passed.
+function results.test_problems(out, test)
+  local idle = list.filter(properties.faults(test), function(row) return row.remark and test.verdict == "unknown" end)
+  properties.print_checks(out, test, properties.checks(test), "    ")
+  properties.print_faults(out, idle, "    ")
 end
 
 return results

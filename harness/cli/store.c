@@ -297,6 +297,12 @@ static json_t *verdicts_of_linked_runs(const json_t *rows) {
         json_t *verdict = json_object_get(row, "verdict");
         json_object_set(verdicts, json_string_at(row, "run"), verdict);
         json_object_set(verdicts, json_string_at(row, "shrunk"), verdict);
+        const json_t *failed = json_object_get(row, "failed_runs"), *cause;
+        for (size_t k = 0; k < json_array_size(failed); k++)
+            json_object_set(verdicts, json_string_value(json_array_get(failed, k)), verdict);
+        const char *id;
+        json_object_foreach(json_object_get(row, "causes"), id, cause)
+            json_object_set(verdicts, json_string_at(cause, "run"), verdict);
     }
     return verdicts;
 }

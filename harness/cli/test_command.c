@@ -53,34 +53,23 @@ static void describe_problems(const json_t *more, struct buffer *out) {
     buffer_printf(out, "%s", json_text_at(more, "problem"));
 }
 
-static bool have_same(const json_t *a, const json_t *b, const char *key) {
-    return json_equal(json_object_get(a, key), json_object_get(b, key));
-}
-
-static json_t *first_of_each_kind(const json_t *failures) {
-    json_t *failure, *firsts = json_array();
-    size_t i;
-    json_array_foreach(failures, i, failure) {
-        size_t first = 0;
-        while (!have_same(json_array_get(failures, first), failure, "check") ||
-               !have_same(json_array_get(failures, first), failure, "cause_ids"))
-            first++;
-        if (first == i || !*json_text_at(failure, "check")) json_array_append(firsts, failure);
-    }
-    return firsts;
-}
-
-static struct buffer describe_test(const json_t *test, enum audience audience, bool with_repeats) {
+/* Lists the seeds that did not pass, one by one. */
+static struct buffer describe_failures(const json_t *test, enum audience audience) {
     struct buffer out = {};
-    json_t *failures = json_object_get(test, "failures");
-    failures = with_repeats ? json_incref(failures) : first_of_each_kind(failures);
-    json_int_t all = json_integer_at(json_object_get(test, UNPRINTED), "not_passed");
-    size_t others = (size_t)all - json_array_size(failures);
+    const json_t *failures = json_object_get(test, "failures");
+    size_t others = (size_t)json_integer_at(json_object_get(test, UNPRINTED), "not_passed") - json_array_size(failures);
     describe_seeds(failures, audience, &out);
-    if (others)
-        buffer_printf(&out, "and %zu more seed%s%s\n", others, plural(others), with_repeats ? "" : " (see --verbose)");
-    json_decref(failures);
-    describe_problems(json_object_get(test, UNPRINTED), &out);
+    if (others) buffer_printf(&out, "and %zu more seed%s\n", others, plural(others));
+    return out;
+}
+
+/* Returns the lines that say what the table of a test does not. */
+static struct buffer describe_remarks(const json_t *test) {
+    const json_t *more = json_object_get(test, UNPRINTED);
+    struct buffer out = {};
+    buffer_printf(&out, "%s%s%s", json_text_at(more, "regression"), json_text_at(more, "expected_note"),
+                  json_text_at(more, "gaps"));
+    describe_problems(more, &out);
     return out;
 }
 
@@ -116,7 +105,7 @@ static void print_margins(FILE *out, const json_t *test) {
     json_decref(margins);
 }
 
-static void print_test(FILE *out, const json_t *test, bool verbose) {
+static void print_heading(FILE *out, const json_t *test) {
     const json_t *more = json_object_get(test, UNPRINTED);
     json_int_t seeds = json_integer_at(test, "seeds");
     json_int_t invalid = json_integer_at(test, "invalid"), undecided = undecided_runs(test);
@@ -129,19 +118,37 @@ static void print_test(FILE *out, const json_t *test, bool verbose) {
     if (is_weak(test)) buffer_printf(&remarks, " (weak)");
     if (json_true_at(more, "expected_elsewhere"))
         buffer_printf(&remarks, " (the expected failure is left to the other shards)");
-    if (invalid || undecided || broken)
-        buffer_printf(&remarks, " (%lld invalid, %lld undecided, %lld not completed)", invalid, undecided, broken);
+    char counts[160] = "";
+    if (invalid)
+        string_append(counts, sizeof counts, ", %lld of %lld seed%s failed", invalid, seeds, plural((uint64_t)seeds));
+    if (undecided) string_append(counts, sizeof counts, ", %lld undecided", undecided);
+    if (broken) string_append(counts, sizeof counts, ", %lld not completed", broken);
+    if (*counts) buffer_printf(&remarks, " (%s)", counts + strlen(", "));
     bool fits = (size_t)name_width(test) + ROW_COLUMNS + remarks.size <= screen_columns(out);
     print_fitted(out, "%s%s\n", fits || !remarks.size ? "" : "\n   ", remarks.size ? (char *)remarks.data : "");
     buffer_free(&remarks);
-    print_indented(out, json_string_at(more, "regression"), "    ");
-    print_indented(out, json_string_at(more, "expected_note"), "    ");
-    print_indented(out, json_string_at(more, "exercises"), "    ");
-    if (verbose) print_margins(out, test);
+}
+
+/* Of the tests that pass, only a suite's single one gets its table, or a large suite would bury its failures. */
+static void print_test(const struct test_command *k, json_t *test) {
+    FILE *out = cli_out(k->c);
+    bool passes = cli_parse_verdict(json_text_at(test, "verdict")) == VERDICT_VALID;
+    print_heading(out, test);
+    if (k->c->verbose || (k->suite.count == 1 && !k->c->quiet))
+        cli_print_text(k->c, "results.test", test);
+    else if (!passes)
+        cli_print_text(k->c, "results.test_problems", test);
+
+    struct buffer remarks = describe_remarks(test);
+    print_indented(out, (char *)remarks.data, "    ");
+    buffer_free(&remarks);
     findings_print(out, json_object_get(test, "findings"));
-    struct buffer lines = describe_test(test, FOR_TERMINAL, verbose);
-    print_indented(out, (char *)lines.data, "    ");
-    buffer_free(&lines);
+    if (!k->c->verbose) return;
+
+    print_margins(out, test);
+    struct buffer failures = describe_failures(test, FOR_TERMINAL);
+    print_indented(out, (char *)failures.data, "    ");
+    buffer_free(&failures);
 }
 
 static bool has_news(const json_t *test) {
@@ -156,7 +163,7 @@ static void on_test(void *ctx, const struct test *t) {
     if (t->error)
         fprintf(out, "%-*s cannot be run\n", name_width(test), t->name);
     else if (!cli_is_brief(k->c) || k->suite.count <= TESTS_ON_SCREEN || has_news(test))
-        print_test(out, test, k->c->verbose);
+        print_test(k, test);
     fflush(out);
     if (t->error) cli_usage(k->c, "%s", t->error);
     json_decref(test);
@@ -197,8 +204,17 @@ static void print_end(FILE *out, const json_t *suite) {
     buffer_free(&lines);
 }
 
+/* In simulated time, a seed is also stored if it ends before a lower one with its cause. The index leaves it out. */
+static json_t *stored_failures(const struct test *t) {
+    json_t *runs = json_array();
+    for (size_t n = 0; n < t->results_count && !world_is_real_time(t->options.world); n++)
+        if (t->results[n].outcome == OUTCOME_INVALID && *t->results[n].run)
+            json_array_append_new(runs, json_text(t->results[n].run));
+    return runs;
+}
+
 /* Appends the test's result to the journal that `harrow index` reads. */
-static void log_test(const struct cli *c, const struct run_options *o, const json_t *test) {
+static void log_test(const struct cli *c, const struct test *t, const json_t *test) {
     const char *file = json_text_at(test, "scenario"), *error = json_string_at(test, "error");
     if (error) {
         cli_log_result(c, file, nullptr, json_pack("{s:o, s:f}", "why", json_text(error), "wall_seconds", 0.0));
@@ -206,13 +222,10 @@ static void log_test(const struct cli *c, const struct run_options *o, const jso
     }
     const json_t *more = json_object_get(test, UNPRINTED);
     json_int_t baseline = json_integer_at(more, "baseline");
-    struct buffer why = describe_test(test, FOR_CI, true);
-    why.size = strcspn((char *)why.data, "\n"); /* the first line */
-    if (json_integer_at(test, "invalid") > 1)   /* most of them have no stored run, and so no row */
-        buffer_printf(&why, "\n%lld of %lld seeds failed.", json_integer_at(test, "invalid"),
-                      json_integer_at(test, "seeds"));
-    buffer_printf(&why, "%s%s", why.size ? "\n" : "", json_text_at(more, "as_expected"));
-    buffer_printf(&why, "%s%s", json_text_at(more, "regression"), json_text_at(more, "exercises"));
+    struct buffer why = {}, remarks = describe_remarks(test);
+    if (json_string_at(more, "as_expected")) buffer_printf(&why, "%s\n", json_text_at(more, "as_expected"));
+    buffer_printf(&why, "%s", (char *)remarks.data);
+    buffer_free(&remarks);
     if (baseline == CASE_ERROR && !json_object_get(more, "changes"))
         buffer_printf(&why, "%s", json_text_at(test, "baseline"));
     for (size_t i = 0; i < json_array_size(json_object_get(test, "notes")); i++) {
@@ -225,7 +238,10 @@ static void log_test(const struct cli *c, const struct run_options *o, const jso
                             json_integer_at(test, "seeds"), "run", json_text_at(more, "run"), "figures",
                             json_object_get(more, "figures"), "changes", json_object_get(more, "changes"));
     if (json_array_size(json_object_get(test, "limits"))) json_object_set_new(row, "margins", margins_of(test));
-    cli_log_result(c, file, o, row);
+    properties_copy_json(test, row);
+    json_object_set(row, "seeds_failed", json_object_get(test, "invalid"));
+    json_object_set_new(row, "failed_runs", stored_failures(t));
+    cli_log_result(c, file, &t->options, row);
     buffer_free(&why);
 }
 
@@ -263,24 +279,25 @@ static void add_seed_cases(json_t *cases, const json_t *test, const json_t *more
 
 static void add_test_cases(json_t *cases, const json_t *test) {
     const json_t *more = json_object_get(test, UNPRINTED);
+    size_t first = json_array_size(cases);
     if (json_object_get(more, "runs")) {
         add_seed_cases(cases, test, more);
     } else {
-        struct buffer detail = describe_test(test, FOR_CI, true);
+        struct buffer detail = describe_failures(test, FOR_CI);
+        describe_problems(more, &detail);
         buffer_printf(&detail, "%s", json_text_at(more, "regression"));
         if (json_string_at(more, "as_expected"))
             buffer_printf(&detail, "%s\n%s", json_string_at(more, "as_expected"), json_text_at(more, "expected_note"));
         add_case(cases, test, "", json_number_at(test, "seconds"), json_integer_at(more, "result"), detail,
                  json_object_get(test, "failures"));
-        if (is_weak(test))
-            json_object_set_new(json_array_get(cases, json_array_size(cases) - 1), "notable", json_true());
     }
     if (json_string_at(more, "exercises")) {
         struct buffer counts = {};
         buffer_printf(&counts, "%s", json_string_at(more, "exercises"));
         add_case(cases, test, " exercised", 0, json_integer_at(more, "exercises_result"), counts, nullptr);
-        json_object_set_new(json_array_get(cases, json_array_size(cases) - 1), "notable", json_true());
     }
+    for (size_t i = first; i < json_array_size(cases); i++)
+        json_object_set_new(json_array_get(cases, i), "in_table", json_true());
     if (!json_string_at(test, "baseline")) return;
     struct buffer compared = {};
     const json_t *changes = json_object_get(more, "changes");
@@ -356,7 +373,7 @@ static int run_suite(const struct cli *c, struct suite *s) {
     json_t *suite = suite_json(s, false);
     if (s->stores) {
         for (size_t i = 0; i < s->count; i++)
-            log_test(c, &s->tests[i]->options, json_array_get(json_object_get(suite, "scenarios"), i));
+            log_test(c, s->tests[i], json_array_get(json_object_get(suite, "scenarios"), i));
         write_failed |= interrupt_count < 2 && cli_write_index(c, &e);
         cli_warn_if_rundb_large(c);
     }
@@ -377,14 +394,19 @@ static const char *several_targets(struct cli *c) {
 
 static int write_summary(const char *path, const struct suite *s, const json_t *cases, const json_t *notes,
                          struct error *e) {
-    json_t *all = json_array();
+    json_t *tests = json_array();
     for (size_t i = 0; i < s->count; i++) {
         json_t *test = test_json(s, s->tests[i], false);
-        json_array_append_new(all, margins_of(test));
-        json_decref(test);
+        struct buffer remarks = describe_remarks(test);
+        json_object_update_new(json_object_get(test, UNPRINTED),
+                               json_pack("{s:o, s:o}", "remarks",
+                                         result_text(remarks.size ? (char *)remarks.data : nullptr), "margins",
+                                         margins_of(test)));
+        json_array_append_new(tests, test);
+        buffer_free(&remarks);
     }
-    int failed = report_summary(path, cases, notes, render_text("table.margins.text", all), e);
-    json_decref(all);
+    int failed = report_summary(path, cases, notes, tests, e);
+    json_decref(tests);
     return failed;
 }
 

@@ -52,6 +52,7 @@ void runner_free(struct runner *r) {
     history_free(r->history);
     loop_free(&r->loop);
     observed_free(&r->seen);
+    fault_kinds_free(&r->fault_kinds);
     recovery_free(r->recovery);
     free(r->record);
     free(r->early);
@@ -63,6 +64,10 @@ void runner_free(struct runner *r) {
 
 const struct history *runner_history(const struct runner *r) {
     return r->history;
+}
+
+const struct fault_kinds *runner_fault_kinds(const struct runner *r) {
+    return &r->fault_kinds;
 }
 
 const char *runner_folder(const struct runner *r) {

@@ -87,6 +87,8 @@ void judge_run(struct runner *r, struct run_result *out) {
                                                       .expected_check = expected_check(r),
                                                       .followed_cause = cause,
                                                       .tolerates_slowness = r->options->tolerates_slowness});
+    fault_kinds_free(&r->fault_kinds);
+    r->fault_kinds = fault_kinds_of(&f);
     run_conceal_history(r, &c);
 
     out->is_regression = r->scenario->regression.cause;

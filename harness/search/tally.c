@@ -11,6 +11,7 @@
 
 struct tally_entry {
     _Atomic uint64_t tried, happened;
+    _Atomic uint64_t rank; /* UINT64_MAX minus the lowest value, so that a new entry has 0 */
     uint32_t next, group;
     char name[];
 };
@@ -82,22 +83,21 @@ void tally_count(struct tally *t, uint32_t group, const char *name, bool happene
         name = json_string_value(text);
         json_array_append_new(log, json_pack("[I, o, i]", (json_int_t)group, text, happened));
     }
+    tally_add(t, group, name, 1, happened);
+}
+
+void tally_add(struct tally *t, uint32_t group, const char *name, uint64_t tried, uint64_t happened) {
     struct tally_entry *e = find_or_add(t, group, name);
     if (!e) return;
-    e->tried++;
+    e->tried += tried;
     e->happened += happened;
 }
 
-void tally_add(struct tally *t, uint32_t group, const char *name, uint64_t amount) {
+bool tally_is_lowest(struct tally *t, uint32_t group, const char *name, uint64_t value) {
     struct tally_entry *e = find_or_add(t, group, name);
-    if (e) e->tried += amount;
-}
-
-bool tally_is_lowest(struct tally *t, uint32_t group, const char *name, uint32_t value) {
-    struct tally_entry *e = find_or_add(t, group, name);
-    uint64_t rank = UINT64_MAX - value, best = e ? e->happened : UINT64_MAX; /* a new entry has 0 */
+    uint64_t rank = UINT64_MAX - value, best = e ? e->rank : UINT64_MAX;
     while (best < rank)
-        if (atomic_compare_exchange_weak(&e->happened, &best, rank)) return true;
+        if (atomic_compare_exchange_weak(&e->rank, &best, rank)) return true;
     return false;
 }
 
@@ -123,7 +123,7 @@ struct tally_row *tally_rows(const struct tally *t, uint32_t group, size_t *coun
         for (const struct tally_entry *e = entry_at(t, t->heads[chain]); e; e = entry_at(t, e->next)) {
             if (e->group != group || !e->tried) continue;
             ARRAY_ROOM(rows, used, capacity);
-            rows[used++] = (struct tally_row){e->name, e->tried, e->happened};
+            rows[used++] = (struct tally_row){e->name, e->tried, e->happened, UINT64_MAX - e->rank};
         }
     }
     if (rows) qsort(rows, used, sizeof *rows, order_rows);

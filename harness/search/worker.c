@@ -6,6 +6,7 @@
 
 #include "harness/run/judge/judge.h"
 #include "harness/search/note_counts.h"
+#include "harness/search/properties.h"
 
 #define VIOLATIONS_BYTES_MAX 1400u /* of pool_report.findings */
 #define REASON_BYTES_MAX 160u      /* of each further violation; its stored run has the rest */
@@ -159,6 +160,10 @@ const struct run_result *worker_last_result(void) {
 
 const struct history *worker_last_history(void) {
     return runner_history(runner);
+}
+
+const struct fault_kinds *worker_last_fault_kinds(void) {
+    return runner_fault_kinds(runner);
 }
 
 void worker_describe(const struct run_result *r, struct pool_report *out) {

@@ -72,7 +72,7 @@ check_recognition() { # REPORT WORDS_OF_THE_HUNT...
 
 # Prints the reason of the seed that has just failed. The reason of an outage lacks the errors that the clients got.
 describe_failure() {
-    sed -n 's/^  seed [0-9][^:]*: //p' "$temporary/out.txt"
+    sed -n 's/^ \+\(first \)\?seed [0-9]*: //p' "$temporary/out.txt"
     grep -q 'cause: available' "$temporary/out.txt" || return 0
     "$harrow" show last --out "$temporary/store" | grep '^ *failed: ' || true
 }

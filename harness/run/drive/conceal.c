@@ -174,6 +174,10 @@ void run_conceal_history(struct runner *r, struct check_list *checks) {
         conceal_text(r, &k->explanation);
         if (k->picture) conceal_picture(r, k->picture);
     }
+    for (size_t i = 0; i < r->fault_kinds.count; i++) {
+        conceal_text(r, &r->fault_kinds.list[i].name);
+        conceal_text(r, &r->fault_kinds.list[i].why);
+    }
 }
 
 static bool has_secret(const struct target *t, const char *value) {

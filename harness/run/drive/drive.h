@@ -7,6 +7,7 @@
 #include "harness/run/drive/polled_roles.h"
 #include "harness/run/judge/service/service.h"
 #include "harness/run/judge/setup_facts.h"
+#include "harness/run/result/fault_kinds.h"
 #include "harness/run/run.h"
 #include "harness/worlds/members/membership.h"
 #include "history/reads.h"
@@ -249,6 +250,7 @@ struct runner {
     struct shape last_shape; /* of a third-party system, at the end of the last run */
     struct injector injector;
     struct observed seen;
+    struct fault_kinds fault_kinds; /* once the run is judged */
 
     struct recovery *recovery;
     struct recording *record;

@@ -113,6 +113,9 @@ struct check_result tests_check(const struct facts *f);
  * the evidence that there can be. */
 bool tests_have_evidence_after(const struct facts *f, uint64_t time_ns);
 struct check_result faults_check(const struct facts *f);
+bool fault_took_effect(const struct facts *f, uint32_t fault);
+/* Returns the world's own reason why a fault could not act on one of this fault's nodes, or NULL. */
+const struct fallback *fault_refusal(const struct facts *f, uint32_t fault);
 /* Appends why this fault had no effect and what to do, as far as the facts show it. */
 void explain_no_effect(const struct facts *f, uint32_t fault, struct buffer *out);
 const char *cure_of_short_run(const struct facts *f); /* such as "set a longer --time" */

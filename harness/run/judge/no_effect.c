@@ -95,12 +95,31 @@ static void explain_idle_links(const struct facts *f, uint32_t fault, uint32_t e
         buffer_printf(out, "; let it last longer, or aim it at other links");
 }
 
-/* The world has given a reason of its own, which the check also prints. */
-static bool has_own_reason(const struct facts *f, uint32_t nodes) {
+/* A node that finds its disk full may exit before any write has failed. */
+static bool has_stopped_node(const struct facts *f, uint32_t fault) {
+    for (size_t i = 0; i < f->exits.deliveries_count; i++) {
+        const struct delivery *d = &f->exits.deliveries[i];
+        if (d->fault != fault || d->kind != DELIVERY_WRITE_ERROR) continue;
+        for (size_t k = 0; k < f->exits.exits_count; k++) {
+            const struct node_exit *x = &f->exits.exits[k];
+            if (x->node == d->node && d->first_ns <= x->time_ns && x->time_ns <= f->history->faults[fault].end_ns &&
+                !exit_is_routine(f, x))
+                return true;
+        }
+    }
+    return false;
+}
+
+bool fault_took_effect(const struct facts *f, uint32_t fault) {
+    return f->history->faults[fault].affected || has_stopped_node(f, fault);
+}
+
+const struct fallback *fault_refusal(const struct facts *f, uint32_t fault) {
     const struct nemesis_log *log = &f->nemeses.log;
     for (size_t i = 0; i < log->fallbacks_count; i++)
-        if (log->fallbacks[i].kind == FALLBACK_NOTE && log->fallbacks[i].nodes & nodes) return true;
-    return f->nemeses.idle_remark;
+        if (log->fallbacks[i].kind == FALLBACK_NOTE && log->fallbacks[i].nodes & f->scopes[fault].nodes)
+            return &log->fallbacks[i];
+    return nullptr;
 }
 
 void explain_no_effect(const struct facts *f, uint32_t fault, struct buffer *out) {
@@ -109,7 +128,8 @@ void explain_no_effect(const struct facts *f, uint32_t fault, struct buffer *out
     const struct advice *a = &advice[scope->kind];
     uint32_t ends = 0;
     for (uint32_t i = 0; i < ENDPOINTS_MAX; i++) ends |= scope->links[i] ? scope->links[i] | 1u << i : 0;
-    if (!(ends | scope->nodes) || has_own_reason(f, scope->nodes)) return;
+    if (!(ends | scope->nodes)) return;
+    if (fault_refusal(f, fault) || f->nemeses.idle_remark) return; /* the check prints these itself */
 
     struct node_names names = node_names_of(scope->nodes);
     if (scope->changes_members)

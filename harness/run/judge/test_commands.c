@@ -93,7 +93,9 @@ static void append_last_line(const char *output, struct check_result *out) {
     size_t start = end;
     while (start && output[start - 1] != '\n') start--;
     size_t size = MIN(end - start, LAST_LINE_BYTES_MAX);
-    while (size && (output[start + size] & 0xc0) == 0x80) size--; /* within a character */
+    const char *space = start + size < end ? memrchr(output + start, ' ', size + 1) : nullptr;
+    if (space && space > output + start) size = (size_t)(space - output) - start; /* after a whole word */
+    while (size && (output[start + size] & 0xc0) == 0x80) size--;                 /* within a character */
     if (size) detail_append(out, ": %.*s%s", (int)size, output + start, start + size < end ? "..." : "");
 }
 

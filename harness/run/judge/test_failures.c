@@ -1,6 +1,7 @@
 /* Groups and prints the tests that failed during faults; see the header. */
 #include "harness/run/judge/test_failures.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 
 #define HEAD_BYTES_MAX 100 /* of a message; later parts mostly have values that differ */
@@ -27,15 +28,16 @@ bool failure_is_allowed(const struct facts *f, const struct test_failure *failur
     return false;
 }
 
-/* Returns the part of a message by which failures are grouped. It is a substring, so it also works as an item of
+/* Returns the part of a message that a group shows. It is a substring, so it also works as an item of
  * `allowed_failures`. It leaves out what varies between equal failures: memory addresses, pytest's "+ where" details,
  * and the prefix "AssertionError: ", which pytest adds only sometimes. */
 static char *head_of(const char *message) {
     static const char *const ends[] = {" 0x", " + where "};
     if (strstr(message, "AssertionError: assert ") == message) message += strlen("AssertionError: ");
-    int size = utf8_prefix(message, HEAD_BYTES_MAX);
+    int size = (int)strnlen(message, HEAD_BYTES_MAX);
     const char *space = message[size] ? memrchr(message, ' ', (size_t)size + 1) : nullptr;
-    if (space && space - message > HEAD_BYTES_MAX / 4) size = (int)(space - message);
+    bool keeps_enough = space && space - message > HEAD_BYTES_MAX / 4;
+    size = keeps_enough ? (int)(space - message) : size + (int)strcspn(message + size, " "); /* no word is cut */
     for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
         const char *end = strstr(message, ends[i]);
         if (end && end > message && end - message < size) size = (int)(end - message);
@@ -44,16 +46,67 @@ static char *head_of(const char *message) {
     return xformat("%.*s", size, message);
 }
 
+static bool ends_with(const char *text, size_t size, const char *end) {
+    return size >= strlen(end) && strncmp(text + size - strlen(end), end, strlen(end)) == 0;
+}
+
+/* For example "KeyError", "java.io.IOException" or "httpx.ReadTimeout". `name` is the part after the last dot. */
+static bool is_type(const char *name, size_t size, bool is_qualified) {
+    return isupper((unsigned char)*name) &&
+           (is_qualified || ends_with(name, size, "Error") || ends_with(name, size, "Exception"));
+}
+
+/* Of these types, only the message says what went wrong: "Error: refused" is another failure than "Error: paid twice". */
+static bool is_general_type(const char *name, size_t size) {
+    static const char *const names[] = {"Error", "Exception", "RuntimeError", "RuntimeException", "Failed"};
+    static const char *const parts[] = {"Assert", "Comparison", "Expect", "Failure"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (size == strlen(names[i]) && ends_with(name, size, names[i])) return true;
+    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
+        if (memmem(name, size, parts[i], strlen(parts[i]))) return true;
+    return false;
+}
+
+/* Returns the size of the part by which a message is grouped. That ends with the type of its exception, as in
+ * "exit status 1: KeyError: 7". A message without a type, or with a general one, counts as a whole. */
+static size_t grouped_size(const char *message) {
+    for (const char *word = message, *end; *word; word = end + (*end != 0)) {
+        const char *name = word;
+        for (end = word; isalnum((unsigned char)*end) || *end == '_' || *end == '.' || *end == '$'; end++)
+            if (*end == '.') name = end + 1;
+        bool begins_part = word == message || word[-1] == '"' || (word - message > 1 && word[-2] == ':');
+        if (!begins_part || (*end && *end != ':') || !is_type(name, (size_t)(end - name), name > word)) continue;
+        return is_general_type(name, (size_t)(end - name)) ? strlen(message) : (size_t)(end - message);
+    }
+    return strlen(message);
+}
+
+static bool ends_word(const char *text, size_t at) {
+    return !text[at] || text[at] == ' ';
+}
+
+/* Cuts the message of a group to the words with which the other one begins, too. The first `kept` bytes are equal. */
+static void keep_common_words(char *message, const char *other, size_t kept) {
+    size_t size = kept, least = kept;
+    for (;; size++) {
+        if (ends_word(message, size) && ends_word(other, size)) kept = size;
+        if (!message[size] || message[size] != other[size]) break;
+    }
+    message[kept == least + 1 ? least : kept] = 0; /* the type alone needs no colon */
+}
+
 void failure_groups_add(struct failure_groups *all, const char *test, const char *message, uint64_t count,
                         bool is_allowed, bool is_suggested) {
     bool is_new;
-    uint64_t key = hash_bytes(bytes_str(message), hash_bytes(bytes_str(test), is_allowed));
+    size_t size = grouped_size(message);
+    uint64_t key = hash_bytes(bytes_of(message, size), hash_bytes(bytes_str(test), is_allowed));
     uint64_t *index = map64_put(&all->indices, key, &is_new);
     if (is_new) {
         *index = all->count;
         ARRAY_ROOM(all->list, all->count, all->capacity);
         all->list[all->count++] = (struct failure_group){xstrdup(test), xstrdup(message), 0, is_allowed, true};
     }
+    keep_common_words(all->list[*index].message, message, size);
     all->list[*index].is_suggested &= is_suggested;
     all->list[*index].count += count;
 }
@@ -108,11 +161,8 @@ static bool repeats_a_message(const struct failure_groups *all, size_t i) {
     return false;
 }
 
-static void print_line_to_add(const struct failure_groups *all, struct buffer *out) {
-    buffer_printf(out,
-                  "harrow cannot tell which of these are bugs. Add this line %s, keep only what faults may cause,\n"
-                  "and any other failure will be invalid:\n  allowed_failures%s",
-                  all->is_compose ? "under x-harrow" : "to the target file", all->is_compose ? ": [" : " = { ");
+size_t failure_groups_suggest(const struct failure_groups *all, struct buffer *out) {
+    buffer_printf(out, "allowed_failures%s", all->is_compose ? ": [" : " = { ");
     size_t items = 0, left_out = 0;
     for (size_t i = 0; i < all->count; i++) {
         left_out += is_printed(all, i) && !all->list[i].is_suggested;
@@ -120,7 +170,17 @@ static void print_line_to_add(const struct failure_groups *all, struct buffer *o
         buffer_printf(out, "%s", items++ ? ", " : "");
         print_quoted(all->list[i].message, all->is_compose, out);
     }
-    buffer_printf(out, "%s\n", all->is_compose ? "]" : items ? " }," : "},");
+    buffer_printf(out, "%s", all->is_compose ? "]" : items ? " }," : "},");
+    return left_out;
+}
+
+static void print_line_to_add(const struct failure_groups *all, struct buffer *out) {
+    buffer_printf(out,
+                  "harrow cannot tell which of these are bugs. Add this line %s, and keep only the failures\n"
+                  "that faults may cause. Any other failure is then invalid:\n  ",
+                  all->is_compose ? "under x-harrow" : "to the target file");
+    size_t left_out = failure_groups_suggest(all, out);
+    buffer_printf(out, "\n");
     if (left_out)
         buffer_printf(out,
                       "The line leaves out %zu message%s that any failure might have. Add only a part that names the\n"

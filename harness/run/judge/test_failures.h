@@ -1,10 +1,11 @@
-/* The tests that failed during faults, in groups with the same test and message. A run and a hunt show them alike. */
+/* The tests that failed during faults, in groups with the same test and type of exception. Without a type that says
+ * what went wrong, the message takes its place. A run and a hunt show them alike. */
 #pragma once
 
 #include "harness/run/judge/facts.h"
 
 struct failure_group {
-    char *test, *message; /* the second is the beginning of the messages, without what varies between executions */
+    char *test, *message; /* the second has the words with which all messages of the group begin */
     uint64_t count;       /* of executions, or of a hunt's seeds */
     bool is_allowed;
     bool is_suggested; /* there is no `allowed_failures`, and the message would be a good item */
@@ -31,4 +32,6 @@ void failure_groups_add(struct failure_groups *all, const char *test, const char
 void failure_groups_sort(struct failure_groups *all);
 /* Appends the groups as lines, and the line that the target file lacks. `unit` names what a group counts. */
 void failure_groups_print(const struct failure_groups *all, const char *unit, struct buffer *out);
+/* Appends only that line. Returns how many of the printed groups it leaves out. */
+size_t failure_groups_suggest(const struct failure_groups *all, struct buffer *out);
 void failure_groups_free(struct failure_groups *all);

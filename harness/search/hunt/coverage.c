@@ -22,10 +22,12 @@ struct coverage {
 struct counting {
     struct coverage *coverage;
     json_t *log;
+    uint64_t seed;
 };
 
 static void count(struct counting c, uint32_t table, const char *text, bool happened) {
     tally_count(c.coverage->tables[table], table, text, happened, c.log);
+    if (table == MOMENTS && happened) tally_is_lowest(c.coverage->tables[table], table, text, c.seed);
 }
 
 struct coverage *coverage_new(const struct run_options *o) {
@@ -40,13 +42,13 @@ void coverage_free(struct coverage *c) {
     free(c);
 }
 
-void coverage_add_log(struct coverage *c, const json_t *log) {
+void coverage_add_log(struct coverage *c, uint64_t seed, const json_t *log) {
     for (size_t i = 0; i < json_array_size(log); i++) {
         uint32_t table;
         const char *text;
         bool happened;
         if (tally_read_entry(json_array_get(log, i), &table, &text, &happened) && table < TABLES)
-            count((struct counting){c}, table, text, happened);
+            count((struct counting){c, .seed = seed}, table, text, happened);
     }
 }
 
@@ -75,9 +77,10 @@ static void count_txn_steps(struct counting c, const struct history *h, const ch
     for (uint32_t i = 0; i < known; i++) count_operation(c, "step", history_text(h, names[i]), workload, ok[i]);
 }
 
-void coverage_add(struct coverage *all, const struct history *h, const char *workload, enum verdict verdict,
+void coverage_add(struct coverage *all, const struct history *h, const struct pool_report *r, uint64_t seed,
                   json_t *log) {
-    struct counting c = {all, log};
+    struct counting c = {all, log, seed};
+    const char *workload = r->workload;
     bool tried[OP_CUSTOM + 256] = {false}, ok[OP_CUSTOM + 256] = {false};
     for (uint32_t i = 0; i < h->moments_count; i++) count(c, MOMENTS, h->moments[i].text, h->moments[i].count);
     for (uint32_t op = 0; op < h->count; op++) {
@@ -88,7 +91,7 @@ void coverage_add(struct coverage *all, const struct history *h, const char *wor
     for (uint16_t f = 0; f < OP_CUSTOM + h->custom_count; f++)
         if (tried[f]) count_operation(c, "operation", history_function_name(h, f), workload, ok[f]);
     if (ok[OP_TXN]) count_txn_steps(c, h, workload);
-    if (*workload) count(c, WORKLOADS, workload, verdict != VERDICT_UNKNOWN);
+    if (*workload) count(c, WORKLOADS, workload, r->verdict != VERDICT_UNKNOWN);
 }
 
 /* The name of a failure is a mark, the test, a newline and the message. The mark is "+" if the failure is allowed,
@@ -105,9 +108,9 @@ void coverage_add_application(struct coverage *all, const struct run_result *r, 
         free(name);
     }
     if (all->target->file) count(c, APPLICATIONS, "exercised", !r->is_idle);
-    if (r->cpu) tally_add(all->tables[CPU_NS], CPU_RUNS, "runs", 1);
+    if (r->cpu) tally_add(all->tables[CPU_NS], CPU_RUNS, "runs", 1, 0);
     json_object_foreach(r->cpu, program, item) {
-        tally_add(all->tables[CPU_NS], CPU_NS, program, (uint64_t)(json_number_value(item) * 1e9));
+        tally_add(all->tables[CPU_NS], CPU_NS, program, (uint64_t)(json_number_value(item) * 1e9), 0);
     }
 }
 
@@ -160,6 +163,20 @@ json_t *coverage_json(const struct coverage *c) {
         json_t *name = json_text(rows[i].name); /* a key must be UTF-8 */
         json_int_t runs = json_integer_at(all, json_string_value(name)) + (json_int_t)rows[i].happened;
         json_object_set_new(all, json_string_value(name), json_integer(runs));
+        json_decref(name);
+    }
+    free(rows);
+    return all;
+}
+
+json_t *coverage_first_seeds(const struct coverage *c) {
+    json_t *all = json_object();
+    size_t size;
+    struct tally_row *rows = tally_rows(c->tables[MOMENTS], MOMENTS, &size);
+    for (size_t i = 0; i < size; i++) {
+        json_t *name = json_text(rows[i].name);
+        if (rows[i].lowest <= SEED_MAX)
+            json_object_set_new(all, json_string_value(name), json_integer((json_int_t)rows[i].lowest));
         json_decref(name);
     }
     free(rows);

@@ -3,6 +3,7 @@
 #include "harness/search/hunt/hunt.h"
 
 #include <errno.h>
+#include <sys/param.h>
 
 #include "base/file.h"
 #include "harness/coverage/coverage.h"
@@ -19,53 +20,17 @@
 #define LONG_SEED_NS (2 * NS_PER_S) /* the progress then shows how far it is */
 #define SAMPLE_MAX 500u             /* seeds whose draws are compared; each takes a few milliseconds */
 #define OVER_BUDGET_PARTS 4u        /* a hunt is unknown if more than one in so many runs is cut */
-#define REPEATED_BYTES 32768u       /* room for over 200 causes, each of which takes a stored run */
+#define REPEATED_BYTES 36864u       /* room for over 200 causes, each of which takes a stored run */
 /* In a generated scenario, a bundled protocol shows progress several times a second. So it is in an endless loop. */
 #define QUICK_RUN_HANG_NS (15 * NS_PER_S)
 
 static bool restore_seed(void *ctx, const struct pool_report *r, const json_t *detail) {
     const struct hunt *h = ctx;
-    coverage_add_log(h->coverage, detail);
+    uint64_t seed = h->batch.seeds.first + r->index;
+    coverage_add_log(h->coverage, seed, json_object_get(detail, "coverage"));
+    properties_restore(&h->properties, seed, json_object_get(detail, "properties"));
     hunt_note_repeated(h, r);
     return true;
-}
-
-/* Returns the group, which `groups` owns. */
-static json_t *add_to_group(const struct hunt *h, json_t *groups, const char *name, const struct pool_report *r) {
-    json_t *key = json_text(name);
-    name = json_string_value(key);
-    if (!json_object_get(groups, name)) json_object_set_new(groups, name, json_object());
-    json_t *group = json_object_get(groups, name);
-    json_int_t seed = (json_int_t)(h->batch.seeds.first + r->index), count = json_integer_at(group, "count") + 1;
-    if (count == 1 || seed < json_integer_at(group, "seed"))
-        json_object_update_new(group, json_pack("{s:I, s:o}", "seed", seed, "why", json_text(r->why)));
-    json_object_set_new(group, "count", json_integer(count));
-    json_decref(key);
-    return group;
-}
-
-static bool group_sorts_before(const json_t *group, const json_t *other) {
-    json_int_t more = json_integer_at(group, "count") - json_integer_at(other, "count");
-    return more ? more > 0 : json_integer_at(group, "seed") < json_integer_at(other, "seed");
-}
-
-/* Sorts the groups by size, the largest first. Frees the argument. */
-static json_t *sort_groups(json_t *groups) {
-    json_t *sorted = json_object(), *group;
-    while (json_object_size(groups)) {
-        const char *name, *first = nullptr;
-        json_object_foreach(groups, name, group) {
-            if (!first || group_sorts_before(group, json_object_get(groups, first))) first = name;
-        }
-        json_object_set(sorted, first, json_object_get(groups, first));
-        json_object_del(groups, first);
-    }
-    json_decref(groups);
-    return sorted;
-}
-
-static const char *cause_of(const struct pool_report *r) {
-    return *r->cause ? r->cause : r->check;
 }
 
 static struct known_causes known_causes_of(const struct hunt *h) {
@@ -91,7 +56,7 @@ static bool announces(struct hunt *h, const char *label, const char *subject) {
 static bool stores_new_cause(struct hunt *h, const struct pool_report *r) {
     bool is_new = false;
     struct pool_report v;
-    for (size_t i = 0; report_violation(r, i, &v); i++) is_new |= announces(h, "stored", cause_of(&v));
+    for (size_t i = 0; report_violation(r, i, &v); i++) is_new |= announces(h, "stored", report_cause(&v));
     return is_new;
 }
 
@@ -106,8 +71,8 @@ static void announce(void *ctx, const struct pool_report *r) {
             fprintf(out, "known    seed %lu: %s\n", seed, known.items[i].name);
     struct pool_report v;
     for (size_t i = 0; pool_failed(r) && report_violation(r, i, &v); i++)
-        if (announces(h, "found", cause_of(&v)))
-            fprintf(out, "found    seed %lu: %s%s\n", seed, cause_label(cause_of(&v)).text,
+        if (announces(h, "found", report_cause(&v)))
+            fprintf(out, "found    seed %lu: %s%s\n", seed, cause_label(report_cause(&v)).text,
                     v.refused && v.failed_start ? " (the cluster did not start)" : "");
     if (pool_failed(r) && *r->run && h->keep_going && stores_new_cause(h, r))
         fprintf(out, "stored   seed %lu: %s\n", seed, r->run);
@@ -135,18 +100,18 @@ static void announce(void *ctx, const struct pool_report *r) {
  *|   else, so it counts as unknown. */
 
 /* The report describes a known violation only if the run has no other. */
-static void add_known(struct hunt *h, const struct pool_report *r) {
+static void add_known(struct hunt *h, const struct pool_report *r, uint64_t seed) {
     struct known_causes known = known_causes_of(h);
     h->tolerated += r->tolerated;
     for (size_t i = 0; i < known.count; i++) {
         if (!(r->known >> i & 1)) continue;
-        json_t *group = add_to_group(h, h->known, known.items[i].name, r);
+        json_t *group = seed_groups_add(h->known, known.items[i].name, r, seed);
         json_int_t stuck = json_integer_at(group, "without_progress") + r->known_has_consequences;
         json_object_set_new(group, "without_progress", json_integer(stuck));
         struct known_cause entry = {.text = known.items[i].text};
         bool is_only_entry = r->known == UINT64_C(1) << i && !pool_failed(r);
         if (is_only_entry || known_causes_matching(&(struct known_causes){&entry, 1}, r->cause, "", 0))
-            add_to_group(h, json_object_get(group, "causes"), r->cause, r);
+            seed_groups_add(json_object_get(group, "causes"), r->cause, r, seed);
     }
 }
 
@@ -155,24 +120,14 @@ static void add_to_sample(struct hunt *h, const struct pool_report *r) {
     if (h->sample_count == SAMPLE_MAX && s.seed > h->sample[SAMPLE_MAX - 1].seed) return;
     struct pool_report v;
     for (size_t i = 0; pool_failed(r) && i < SAMPLED_CAUSES_MAX && report_violation(r, i, &v); i++)
-        s.cause_hashes[i] = hash_of_cause(cause_of(&v));
+        s.cause_hashes[i] = hash_of_cause(report_cause(&v));
 
     size_t at = h->sample_count < SAMPLE_MAX ? h->sample_count++ : SAMPLE_MAX - 1;
     for (; at > 0 && h->sample[at - 1].seed > s.seed; at--) h->sample[at] = h->sample[at - 1];
     h->sample[at] = s;
 }
 
-static void add_cause(struct hunt *h, const struct pool_report *r) {
-    json_t *group = add_to_group(h, h->causes, cause_of(r), r);
-    bool is_lowest = (uint64_t)json_integer_at(group, "seed") == h->batch.seeds.first + r->index;
-    json_object_set_new(group, "check", json_text(r->check));
-    if (!json_string_at(group, "run") || (is_lowest && *r->run))
-        json_object_set_new(group, "run", json_text_or_null(r->run));
-}
-
 static void add_failure(struct hunt *h, const struct pool_report *r) {
-    struct pool_report v;
-    for (size_t i = 0; report_violation(r, i, &v); i++) add_cause(h, &v);
     h->failed++;
     if (h->failures_count == FAILURES_MAX) { /* keep the lowest seeds, which may arrive late in a merge */
         if (r->index > h->failures[FAILURES_MAX - 1].index) return;
@@ -186,6 +141,7 @@ static void add_failure(struct hunt *h, const struct pool_report *r) {
 
 static void on_report(void *ctx, const struct pool_report *r) {
     struct hunt *h = ctx;
+    uint64_t seed = h->batch.seeds.first + r->index;
     h->events += r->events;
     h->ops += r->ops;
     h->ops_ok += r->ops_ok;
@@ -193,18 +149,19 @@ static void on_report(void *ctx, const struct pool_report *r) {
     h->over_budget += r->is_over_budget;
     if (r->index == 0 && !r->is_over_budget) h->first_hash = r->trace_hash; /* or it costs too much to repeat */
     if (r->index == 0) h->first_differs = r->differs;
-    findings_collect(&h->findings, r, h->batch.seeds.first + r->index);
-    note_counts_add_run(&h->batch.notes, r, h->batch.seeds.first + r->index);
+    h->last_seed = MAX(h->last_seed, seed);
+    findings_collect(&h->findings, r, seed);
+    note_counts_add_run(&h->batch.notes, r, seed);
     announce(h, r);
-    add_known(h, r);
+    add_known(h, r, seed);
     add_to_sample(h, r);
+    properties_add_report(&h->properties, r, seed);
     if (pool_failed(r)) {
         add_failure(h, r);
     } else if (r->verdict == VERDICT_UNKNOWN) {
         h->unknown++;
         h->not_exercised += r->only_untested;
-        add_to_group(h, h->reasons, r->undecided, r);
-        add_to_group(h, r->only_untested ? h->not_exercised_reasons : h->undecided_reasons, r->undecided, r);
+        seed_groups_add(h->reasons, r->undecided, r, seed);
     }
 }
 
@@ -261,7 +218,7 @@ static void add_commonalities(const struct hunt *h) {
     const char *name;
     json_t *group;
     size_t entry = 0;
-    json_object_foreach(h->causes, name, group) {
+    json_object_foreach(h->properties.causes, name, group) {
         uint64_t hash = hash_of_cause(name);
         for (size_t i = 0; i < h->sample_count; i++) has_cause[i] = sample_has_cause(&h->sample[i], hash);
         json_object_set_new(group, "common", commonalities_of(c, has_cause));
@@ -289,6 +246,7 @@ static char *make_scratch(const struct hunt *h) {
 static void add_notes(struct hunt *h) {
     json_t **notes = &h->batch.notes;
     coverage_note_if_full(h->coverage, notes);
+    properties_note_if_full(&h->properties, notes);
     if (tally_is_full(h->repeated)) note_counts_add(notes, NOTE_TOO_MANY_CAUSES, nullptr);
     if (!h->failed && h->batch.totals.done > h->unknown && !h->faults) note_counts_add(notes, NOTE_NO_FAULTS, nullptr);
 
@@ -348,10 +306,8 @@ int hunt_run(struct hunt *h, struct error *e) {
                      .on_tick = show_progress,
                      .restore = restore_seed,
                      .ctx = h};
-    h->causes = json_object();
+    h->properties = properties_new(true);
     h->reasons = json_object();
-    h->undecided_reasons = json_object();
-    h->not_exercised_reasons = json_object();
     h->findings = json_array();
     h->known = known_groups(h);
     h->cut_seeds = json_array();
@@ -362,9 +318,9 @@ int hunt_run(struct hunt *h, struct error *e) {
     h->scratch = make_scratch(h);
     int failed = hunt_code_open(h, e) ? -1 : batch_run(&h->batch, p, e);
     if (h->scratch) folder_remove(h->scratch);
-    h->reasons = sort_groups(h->reasons);
-    h->undecided_reasons = sort_groups(h->undecided_reasons);
-    h->not_exercised_reasons = sort_groups(h->not_exercised_reasons);
+    json_t *unsorted = h->reasons;
+    h->reasons = seed_groups_sorted(unsorted);
+    json_decref(unsorted);
     add_notes(h);
     if (!failed) add_commonalities(h);
     return failed;
@@ -392,7 +348,7 @@ static const char *why_unknown(const struct hunt *h, const json_t *untested) {
 static json_t *causes_json(const struct pool_report *r) {
     json_t *causes = json_array();
     struct pool_report v;
-    for (size_t i = 0; report_violation(r, i, &v); i++) json_array_append_new(causes, json_text(cause_of(&v)));
+    for (size_t i = 0; report_violation(r, i, &v); i++) json_array_append_new(causes, json_text(report_cause(&v)));
     return causes;
 }
 
@@ -405,7 +361,7 @@ static json_t *failures_json(const struct hunt *h) {
                               json_pack("{s:I, s:o, s:o, s:o}", "seed", (json_int_t)seed, "check", json_text(f->check),
                                         "why", json_text(f->why), "replay", replay_command_json(&h->options, seed)));
         json_t *failure = json_array_get(array, json_array_size(array) - 1);
-        json_add_cause(failure, cause_of(f));
+        json_add_cause(failure, report_cause(f));
         json_add_location(failure, f->lies_in, f->seen_through);
         json_object_set_new(failure, "causes", causes_json(f));
     }
@@ -421,14 +377,11 @@ static json_t *known_json(const struct hunt *h) {
     return all;
 }
 
-static json_t *replays_of_causes(const struct hunt *h, json_t *causes) {
+static json_t *replays_of_known(const struct hunt *h) {
     json_t *replays = json_object(), *group;
     const char *cause;
-    json_object_foreach(causes, cause, group) {
-        json_object_set_new(replays, cause, replay_command_json(&h->options, (uint64_t)json_integer_at(group, "seed")));
-    }
     json_object_foreach(h->known, cause, group) {
-        if (json_integer_at(group, "count") && !json_object_get(replays, cause))
+        if (json_integer_at(group, "count"))
             json_object_set_new(replays, cause,
                                 replay_command_json(&h->options, (uint64_t)json_integer_at(group, "seed")));
     }
@@ -437,10 +390,14 @@ static json_t *replays_of_causes(const struct hunt *h, json_t *causes) {
 
 static void add_application(const struct hunt *h, json_t *root) {
     struct failure_groups groups = coverage_test_failures(h->coverage);
-    struct buffer text = {};
+    struct buffer text = {}, line = {};
     failure_groups_print(&groups, "seed", &text);
+    if (groups.count && !groups.has_list) failure_groups_suggest(&groups, &line);
     json_object_set_new(root, "test_failures", failure_groups_json(&groups));
-    json_object_set_new(json_object_get(root, UNPRINTED), "failed_tests", json_text(buffer_text(&text)));
+    json_object_update_new(json_object_get(root, UNPRINTED),
+                           json_pack("{s:o, s:o}", "failed_tests", json_text(buffer_text(&text)), "suggested_line",
+                                     json_text_or_null(buffer_text(&line))));
+    buffer_free(&line);
     buffer_free(&text);
     failure_groups_free(&groups);
 }
@@ -481,6 +438,8 @@ static json_t *untested_json(const struct hunt *h) {
  *| @option first_failure_seed integer -- the lowest seed that failed, or null
  *| @option causes object -- each [cause](hunts.md#causes), with its `id`, `title`, `check`, `count` and lowest
  *|   `seed`. The keys are the ids
+ *| @option checks object -- the outcomes of each check; `properties-json` has the details of this key and of `causes`
+ *| @option fault_kinds object -- how many faults of each kind started and took effect, as in `properties-json`
  *| @option known object -- the causes that matched each known bug
  *| @option unknown_reasons object -- why runs were unknown
  *| @option undecided_reasons object -- the part of `unknown_reasons` for undecided runs
@@ -492,6 +451,7 @@ static json_t *untested_json(const struct hunt *h) {
  *| @option seeds_per_cpu_minute number = absent -- the number of those runs per minute of `cpu_seconds`
  *| @option untested string[] -- the operations that never succeeded, or that nothing exercised the application
  *| @option moments object -- the number of runs that reached each moment
+ *| @option moment_seeds object -- the lowest seed that reached each moment
  *| @option coverage object -- null, or the coverage; see `coverage-json`
  *| @option wall_seconds seconds -- the real time that the hunt took
  *| @option events integer -- the number of events in all runs
@@ -527,24 +487,23 @@ json_t *hunt_json(const struct hunt *h, int *status) {
     json_object_set_new(root, "seeds_over_budget", json_integer((json_int_t)h->over_budget));
     json_object_set(root, "cut_seeds", h->cut_seeds);
     json_object_set_new(root, "failures", failures);
-    json_object_set_new(root, "causes", causes_with_titles(h->causes));
     json_object_set_new(root, "known", known_json(h));
     json_object_set(root, "unknown_reasons", h->reasons);
-    json_object_set(root, "undecided_reasons", h->undecided_reasons);
-    json_object_set(root, "not_exercised_reasons", h->not_exercised_reasons);
     json_object_set(root, "findings", h->findings);
     json_object_set_new(root, "untested", untested);
     json_object_set_new(root, "moments", coverage_json(h->coverage));
+    json_object_set_new(root, "moment_seeds", coverage_first_seeds(h->coverage));
     json_object_set(root, "first_failure_seed", first_seed ? first_seed : json_null());
     json_object_set_new(root, "wall_seconds", json_real(b->wall_seconds));
     json_object_set_new(root, "events", json_integer((json_int_t)h->events));
     json_object_set_new(root, "faults", json_integer((json_int_t)h->faults));
     json_object_set_new(root, "schedules_per_minute", json_real((double)b->totals.done / b->wall_seconds * 60));
     json_object_set_new(root, "interrupted", json_boolean(interrupt_count));
-    json_object_set_new_nocheck(
-        root, UNPRINTED,
-        json_pack("{s:I, s:I, s:o, s:o}", "first_seed", (json_int_t)b->seeds.first, "ops_ok", (json_int_t)h->ops_ok,
-                  "replays", replays_of_causes(h, json_object_get(root, "causes")), "why_unknown", result_text(why)));
+    json_object_set_new_nocheck(root, UNPRINTED,
+                                json_pack("{s:I, s:I, s:I, s:o, s:o}", "first_seed", (json_int_t)b->seeds.first,
+                                          "last_seed", (json_int_t)h->last_seed, "ops_ok", (json_int_t)h->ops_ok,
+                                          "replays", replays_of_known(h), "why_unknown", result_text(why)));
+    properties_add_json(&h->properties, &h->options, b->store, root);
     if (h->options.target->file) add_application(h, root);
     add_cpu(h, root);
     return root;
@@ -553,10 +512,8 @@ json_t *hunt_json(const struct hunt *h, int *status) {
 void hunt_free(struct hunt *h) {
     free(h->failures);
     json_decref(h->batch.notes);
-    json_decref(h->causes);
+    properties_free(&h->properties);
     json_decref(h->reasons);
-    json_decref(h->undecided_reasons);
-    json_decref(h->not_exercised_reasons);
     json_decref(h->findings);
     json_decref(h->known);
     json_decref(h->cut_seeds);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "harness/run/judge/test_failures.h"
+#include "harness/search/properties.h"
 #include "harness/search/run_batch.h"
 
 #define SAMPLED_CAUSES_MAX 6u
@@ -21,14 +22,14 @@ struct hunt {
     /* hunt_run sets the remaining members. */
     struct pool_report *failures; /* sorted by seed; at most 1,000 */
     size_t failures_count;
-    uint64_t failed, unknown, events, ops, ops_ok, faults;
-    uint64_t not_exercised;   /* of the unknown runs; the others are undecided */
-    uint64_t over_budget;     /* the runs that `early_stop` has cut for their cost, whatever their verdict */
-    json_t *causes, *reasons; /* failed runs by cause, unknown runs by reason; each is {lowest seed, why, count} */
-    json_t *undecided_reasons, *not_exercised_reasons; /* `reasons` for each kind of unknown run */
-    json_t *known;                                     /* the same for each known cause of the target, by its name */
-    uint64_t tolerated;                                /* runs that are invalid only by those */
-    json_t *cut_seeds;                                 /* those that --for has ended early, which do not count */
+    uint64_t failed, unknown, events, ops, ops_ok, faults, last_seed;
+    uint64_t not_exercised; /* of the unknown runs; the others are undecided */
+    uint64_t over_budget;   /* the runs that `early_stop` has cut for their cost, whatever their verdict */
+    struct properties properties;
+    json_t *reasons;    /* all unknown runs by reason, as seed_groups_add counts them */
+    json_t *known;      /* the same for each known cause of the target, by its name */
+    uint64_t tolerated; /* runs that are invalid only by those */
+    json_t *cut_seeds;  /* those that --for has ended early, which do not count */
     struct sampled_seed {
         uint64_t seed, known;                      /* `known` as in its report */
         uint64_t cause_hashes[SAMPLED_CAUSES_MAX]; /* the unused ones are 0 */
@@ -45,8 +46,8 @@ struct hunt {
     bool contradicts_record;    /* set by a merge: here, the first seed gives another trace than its shard recorded */
 };
 [[nodiscard]] int hunt_run(struct hunt *h, struct error *e);
-/* Returns the result, and sets *status to the exit status. The unprinted part has first_seed, ops_ok, replays (a
- * command for each cause) and why_unknown. */
+/* Returns the result, and sets *status to the exit status. The unprinted part has first_seed, last_seed (the
+ * highest that has run), ops_ok, replays (a command for each known cause) and why_unknown. */
 json_t *hunt_json(const struct hunt *h, int *status);
 void hunt_free(struct hunt *h);
 
@@ -79,15 +80,16 @@ struct coverage;
 struct coverage *coverage_new(const struct run_options *o);
 void coverage_free(struct coverage *c);
 /* Counts a run. Unless `log` is NULL, also appends what it counted to that array, for coverage_add_log. */
-void coverage_add(struct coverage *c, const struct history *h, const char *workload, enum verdict verdict, json_t *log);
+void coverage_add(struct coverage *c, const struct history *h, const struct pool_report *r, uint64_t seed, json_t *log);
 /* The same for the tests that failed during faults, for whether the application was exercised, and for CPU time. */
 void coverage_add_application(struct coverage *c, const struct run_result *r, json_t *log);
 struct failure_groups coverage_test_failures(const struct coverage *c); /* which count seeds */
 /* Returns the sum over `runs` runs, as in struct run_result. The records of shards have no CPU times. */
 json_t *coverage_cpu(const struct coverage *c, uint64_t *runs);
-void coverage_add_log(struct coverage *c, const json_t *log);
+void coverage_add_log(struct coverage *c, uint64_t seed, const json_t *log);
 void coverage_note_if_full(const struct coverage *c, json_t **notes);
-json_t *coverage_json(const struct coverage *c); /* maps each moment to the number of runs that reached it */
+json_t *coverage_json(const struct coverage *c);        /* maps each moment to the number of runs that reached it */
+json_t *coverage_first_seeds(const struct coverage *c); /* maps each moment that happened to its lowest seed */
 /* Returns one sentence for each operation that never succeeded, for each workload that was always unknown, and for an
  * application that nothing exercised. */
 json_t *coverage_untested(const struct coverage *c);

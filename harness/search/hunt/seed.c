@@ -248,6 +248,15 @@ static void store_failed_start(const struct hunt *h, const volatile sig_atomic_t
     if (second.failed_start && !*interrupted) *out = second;
 }
 
+static void count_last_run(const struct hunt *h, const struct history *history, const struct pool_report *r) {
+    struct shard *shard = h->batch.shard;
+    uint64_t seed = h->batch.seeds.first + r->index;
+    json_t *detail = shard ? shard->detail = json_pack("{s:[], s:[]}", "coverage", "properties") : nullptr;
+    coverage_add(h->coverage, history, r, seed, json_object_get(detail, "coverage"));
+    coverage_add_application(h->coverage, worker_last_result(), json_object_get(detail, "coverage"));
+    properties_count_last_run(&h->properties, seed, json_object_get(detail, "properties"));
+}
+
 void hunt_run_seed(void *hunt, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
     const struct hunt *h = hunt;
     struct run_options o = h->options;
@@ -275,11 +284,7 @@ void hunt_run_seed(void *hunt, uint64_t index, const volatile sig_atomic_t *inte
      * only in real time, where no seed can be repeated. */
     bool is_cut = *interrupted && out->verdict != VERDICT_VALID;
     if (is_cut && pool_is_overdue() && !h->batch.real_time) out->interrupted = true;
-    if (history && h->with_moments && !out->interrupted) {
-        json_t *log = h->batch.shard ? h->batch.shard->detail = json_array() : nullptr;
-        coverage_add(h->coverage, history, out->workload, out->verdict, log);
-        coverage_add_application(h->coverage, worker_last_result(), log);
-    }
+    if (history && h->with_moments && !out->interrupted) count_last_run(h, history, out);
     if (history && h->stores_causes && !h->batch.real_time && !*interrupted) {
         repeat_if_needed(h, interrupted, out);
         o = h->options; /* without coverage */

@@ -156,23 +156,38 @@ static void describe_skipped(const struct tally_row *rows, size_t count, struct 
     if (skipped) buffer_printf(out, "; `harrow run` says why\n");
 }
 
-void exercises_describe(const struct suite *s, const struct test *t, struct buffer *out) {
-    if (t->expected || t->counts[OUTCOME_INVALID]) return; /* a failure may cut its run short */
-    size_t count, at = 0, partial = 0;
+/* A failure may cut its run short, so a test with failures has no gaps and no counts. */
+static bool has_failures(const struct test *t) {
+    return t->expected || t->counts[OUTCOME_INVALID];
+}
+
+static bool shows_gaps(const struct suite *s, const struct test *t) {
+    return exercises_are_missing(s, t) || (t->regression.cause && t->done == t->seeds);
+}
+
+void exercises_describe_gaps(const struct suite *s, const struct test *t, struct buffer *out) {
+    if (has_failures(t)) return;
+    size_t count;
     struct tally_row *rows = rarest_first(s, t, &count);
     describe_skipped(rows, count, out);
 
-    bool are_missing = exercises_are_missing(s, t);
-    if (are_missing || (t->regression.cause && t->done == t->seeds)) {
-        for (; at < count && !rows[at].happened; at++)
-            buffer_printf(out, "%s`%s`", at ? ", " : "no seed exercised ", rows[at].name);
-        if (at)
-            buffer_printf(out, are_missing ? "; try more seeds, or change the scenario\n"
-                                           : "; that is allowed in a regression test\n");
-    }
+    bool are_missing = exercises_are_missing(s, t), is_due = shows_gaps(s, t);
+    size_t gaps = 0;
+    for (; is_due && gaps < count && !rows[gaps].happened; gaps++)
+        buffer_printf(out, "%s`%s`", gaps ? ", " : "no seed exercised ", rows[gaps].name);
+    if (gaps)
+        buffer_printf(out, are_missing ? "; try more seeds, or change the scenario\n"
+                                       : "; that is allowed in a regression test\n");
+    free(rows);
+}
 
-    for (; at < count; at++) {
-        if (skipped_check(&rows[at])) continue;
+void exercises_describe_counts(const struct suite *s, const struct test *t, struct buffer *out) {
+    if (has_failures(t)) return;
+    size_t count, partial = 0;
+    struct tally_row *rows = rarest_first(s, t, &count);
+    bool has_gaps = shows_gaps(s, t);
+    for (size_t at = 0; at < count; at++) {
+        if (skipped_check(&rows[at]) || (has_gaps && !rows[at].happened)) continue;
         if ((rows[at].happened >= t->done || !is_required(t, rows[at].name)) && !s->verbose) continue;
         if (++partial == 1)
             buffer_printf(out, "exercised `%s` in %lu of %lu seed%s", rows[at].name, rows[at].happened, t->done,

@@ -15,7 +15,7 @@
 #include "reports/progress.h"
 #include "targets/node/catalogue.h"
 
-#define EXERCISES_BYTES (16u << 20) /* for about 250,000 checks and parts of all tests */
+#define EXERCISES_BYTES (16u << 20) /* for about 200,000 checks and parts of all tests */
 #define CAUSES_BYTES (1u << 20)     /* for about 5,000 causes */
 #define SKIPPED_FAULTS "the faults that --without skips"
 #define SEEDS_LOADED_MAX 100u /* before a scenario is left out; --for has endless seeds */
@@ -109,6 +109,7 @@ static void test_free(struct test *t) {
     scenario_source_free(&t->source);
     baseline_free_test(t);
     regression_free(t);
+    properties_free(&t->properties);
     json_decref(t->figures);
     json_decref(t->limits);
     json_decref(t->findings);
@@ -480,11 +481,13 @@ static void store_if_first(const struct suite *s, struct run_options o, uint64_t
     if (is_first) store_failure(s, o, interrupted, failure);
 }
 
-static void count_last_run(const struct suite *s, uint32_t test) {
-    json_t *detail =
-        s->batch.shard ? s->batch.shard->detail = json_pack("{s:[], s:[]}", "exercises", "limits") : nullptr;
+static void count_last_run(const struct suite *s, uint32_t test, uint64_t seed) {
+    json_t *detail = s->batch.shard
+                         ? s->batch.shard->detail = json_pack("{s:[], s:[], s:[]}", "exercises", "limits", "properties")
+                         : nullptr;
     exercises_add_run(s, s->tests[test], worker_last_result(), json_object_get(detail, "exercises"));
     margins_send(s, test, worker_last_result(), json_object_get(detail, "limits"));
+    properties_count_last_run(&s->tests[test]->properties, seed, json_object_get(detail, "properties"));
 }
 
 static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
@@ -499,7 +502,7 @@ static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *int
         worker_measure(s->batch.store, &o, interrupted, out, &measured);
     else
         worker_run(s->batch.store, &o, o.seed, interrupted, out, nullptr);
-    if (!out->refused && !out->crashed && !out->interrupted) count_last_run(s, (uint32_t)(index >> 32));
+    if (!out->refused && !out->crashed && !out->interrupted) count_last_run(s, (uint32_t)(index >> 32), o.seed);
     if (out->measured) baseline_share_run(t, (uint32_t)index, &measured);
     /* Count the time before the report is written. Otherwise, a failing test would get fewer seeds. */
     t->progress->spent_ns += monotonic_ns() - start_ns;
@@ -514,6 +517,7 @@ static bool restore_seed(void *ctx, const struct pool_report *r, const json_t *d
     if ((uint32_t)r->index >= t->seeds || !exercises_restore(s, t, r, json_object_get(detail, "exercises")))
         return false;
     margins_restore(t, json_object_get(detail, "limits"));
+    properties_restore(&t->properties, t->options.seed + (uint32_t)r->index, json_object_get(detail, "properties"));
     return true;
 }
 
@@ -557,6 +561,10 @@ static void on_report(void *ctx, const struct pool_report *r) {
     if (t->optional && !t->lacks && r->refused) t->lacks = need_of_refusal(t, r);
     t->asked_needs |= r->asked_needs;
     t->counts[outcome]++;
+    if (outcome == OUTCOME_EXPECTED)
+        properties_add_expected(&t->properties, r);
+    else
+        properties_add_report(&t->properties, r, t->options.seed + (uint32_t)r->index);
     regression_add_run(t, r);
     t->ops_ok += r->ops_ok;
     t->seconds += r->wall_seconds;
@@ -622,6 +630,7 @@ int suite_run(struct suite *s) {
     s->progress = shared_calloc((s->capacity + 1) * sizeof *s->progress);
     for (size_t i = 0; i < s->count; i++) {
         s->tests[i]->progress = &s->progress[i];
+        s->tests[i]->properties = properties_new(false);
         if (s->tests[i]->error) announce(s, s->tests[i]);
     }
     baseline_prepare(s);
@@ -630,6 +639,7 @@ int suite_run(struct suite *s) {
     margins_close(s);
     if (failed) return -1;
     leave_out_refused(s);
+    for (size_t i = 0; i < s->count; i++) properties_note_if_full(&s->tests[i]->properties, &s->tests[i]->notes);
     if (tally_is_full(s->exercises))
         return error_set(&s->error, "the checks, faults and expectations have too many different names to count; "
                                     "split the suite, or give them the same names in all seeds");

@@ -9,6 +9,7 @@
  *   typical_run.c  stores one run that stands for the figures of a test */
 #pragma once
 
+#include "harness/search/properties.h"
 #include "harness/search/run_batch.h"
 #include "harness/search/tally.h"
 
@@ -53,6 +54,7 @@ struct test { /* a scenario with its options */
     uint64_t failed_again;        /* the seeds that had the cause of `regression` */
     json_t *other_causes;         /* of such a test: maps each to its `count` and lowest `seed` */
     struct test_progress *progress;
+    struct properties properties;
     struct seed_result *results; /* indexed by seed minus first seed */
     size_t results_count, results_capacity;
     uint64_t done, counts[OUTCOMES], ops_ok, ops_ok_min;
@@ -130,8 +132,10 @@ bool exercises_restore(const struct suite *s, const struct test *t, const struct
 /* Whether all seeds of a test that must be valid have run without a failure, and none exercised some check or part. */
 bool exercises_are_missing(const struct suite *s, const struct test *t);
 json_t *exercises_json(const struct suite *s, const struct test *t); /* `name` and `seeds` of each, the rarest first */
-/* Appends a line for what is missing, and one for what only some seeds exercised. */
-void exercises_describe(const struct suite *s, const struct test *t, struct buffer *out);
+/* The first appends a line for what was skipped, and one for what no seed exercised. The second appends one for what
+ * only some seeds exercised, for JUnit, which has no table. */
+void exercises_describe_gaps(const struct suite *s, const struct test *t, struct buffer *out);
+void exercises_describe_counts(const struct suite *s, const struct test *t, struct buffer *out);
 
 int margins_open(struct suite *s); /* before the workers start; sets s->error */
 void margins_close(struct suite *s);

@@ -5,13 +5,15 @@
  *   expected_elsewhere   the expected failure may be in another shard
  *   running              the seeds that were running when the suite was stopped, like the failures
  *   problem              what is wrong with the test, apart from single seeds
- *   exercises            as exercises_describe says; exercises_result is its enum case_result
+ *   gaps                 as exercises_describe_gaps says
+ *   exercises            that and the counts, for a test case; exercises_result is its enum case_result
  *   regression           as regression_describe says
  *   not_passed           the number of seeds for which `failures` stands
  *   runs                 on request, each seed with its enum case_result; but not for a test that counts as a whole
  *   result, baseline     the enum case_result of the test as a whole, and of its comparison with the baseline
  *   changes              the result of that comparison, for reports/table/baseline.lua
  *   run, figures         for the index: the id of the first failure, and the medians
+ *   stored               as properties_add_json says; a run with a report also has the commands `explain` and `replay`
  * That of the suite has `runs` (their number), `remarks` and `problem`. */
 #include "harness/search/suite/suite.h"
 
@@ -249,12 +251,24 @@ static void add_exercises(const struct suite *s, const struct test *t, json_t *t
     uint64_t unexercised = t->counts[OUTCOME_NOT_EXERCISED];
     uint64_t passed = t->counts[OUTCOME_VALID] + t->counts[OUTCOME_EXPECTED];
     if (!shows_unexercised_seeds(s, t)) passed += unexercised;
-    exercises_describe(s, t, &text);
+    exercises_describe_gaps(s, t, &text);
+    json_object_set_new(more, "gaps", result_text((char *)text.data));
+    exercises_describe_counts(s, t, &text);
     json_object_set_new(test, "not_exercised", json_integer((json_int_t)unexercised));
     json_object_set_new(test, "exercised", exercises_json(s, t));
     json_object_set_new(more, "exercises", take_text(&text));
     json_object_set_new(more, "exercises_result", json_integer(result_of_exercises(s, t)));
     json_object_set_new(more, "not_passed", json_integer((json_int_t)(t->done - passed)));
+}
+
+static void add_properties(const struct suite *s, const struct test *t, json_t *test) {
+    properties_add_json(&t->properties, &t->options, s->batch.store, test);
+    const char *run;
+    json_t *stored;
+    json_object_foreach(json_object_get(json_object_get(test, UNPRINTED), "stored"), run, stored) {
+        json_object_set_new(stored, "explain", folder_command(t, "explain", json_string_at(stored, "report")));
+        json_object_set_new(stored, "replay", folder_command(t, "replay", json_string_at(stored, "report")));
+    }
 }
 
 json_t *test_json(const struct suite *s, const struct test *t, bool with_runs) {
@@ -302,6 +316,7 @@ json_t *test_json(const struct suite *s, const struct test *t, bool with_runs) {
     bool is_one_case = s->batch.for_ns || t->expected || t->regression.cause;
     if (with_runs && !is_one_case) json_object_set_new(more, "runs", all_seeds(s, t));
     json_object_set_new_nocheck(o, UNPRINTED, more);
+    add_properties(s, t, o);
     return o;
 }
 
@@ -334,6 +349,7 @@ static void add_notes(const struct suite *s, json_t *root) {
  *| - `target`: the target of this test; only with [several targets](hunts.md#several-targets).
  *| - `exercised`: the `name` of each check or part of a check, with the number of `seeds` that exercised it.
  *|   The name `skipped: CHECK` counts the seeds that skipped an optional check.
+ *| - `checks`, `fault_kinds`, `causes`, `undecided_reasons`, `not_exercised_reasons`: see `properties-json`.
  *| - `regression`: null, or the fields of a [regression test](hunts.md#regression-tests). `failed_now` counts the
  *|   seeds that had its cause, and `other_causes` has the `id`, `title`, `count` and lowest `seed` of each other one.
  *| - `limits`: a cell for each limit of its checks, as in `table-json`.

@@ -101,7 +101,7 @@ LUA
     on_small_disk 9m,ro hunt "${broken[@]}" --seeds 3..100 --no-shrink
     expect_status "without --out it needs no store to find something: status 1" 1
     # Another worker may find the bug with a later seed before seed 3 has ended.
-    expect_says "names the seed first" "$(sed -n 5,6p <<<"$out")" '^  seed 3( and [0-9]+ more like it)?: invariants'
+    expect_says "names the seed first" "$(sed -n 6,8p <<<"$out")" '^ +(first )?seed 3: invariants'
     expect_says "then how to replay it" "$out" '^replay +harrow run .*--seed 3'
     expect_says "and that it is not stored" "$err" 'cannot store the failing run: .*store'
     on_small_disk 9m,ro replay last

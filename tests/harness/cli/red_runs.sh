@@ -42,7 +42,8 @@ run run first.lua --seed 1 --mutant raft/leader-reads-locally --no-report
 expect_said "an invariant has its time" 1 '^why  *Invariant violated: ' '^ +It happened at 0\.[0-9]+ s, before any'
 
 run test "${stale[@]}" --seeds 1 --out suite --junit suite.xml
-expect_said "a suite has the title, and suggests explain" 1 '^    seed 1  Stale read: ' '^ +harrow explain suite/'
+expect_said "a suite has the title, and suggests explain" 1 '^    linearizable +1 failed +Stale read' \
+    '^ +seed 1: linearizable: ' '^ +harrow explain suite/'
 expect "JUnit's message begins with the title" grep -q '<failure [^>]*message="Stale read, seed 1: ' suite.xml
 run hunt "${stale[@]}" --seeds 1..1 --no-shrink --shard 1/1 --out shards
 run merge shards --no-shrink --out merged --junit hunt.xml

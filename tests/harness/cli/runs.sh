@@ -27,9 +27,10 @@ expect "and hunts" grep -q 'hunt, 2 seeds' store/index.html
 run hunt calm --seeds 1..1 --time 2 --mutant raft/no-append-fsync --out hunted
 run index --out hunted
 expect_says "a hunt's failure counts once" "$(tr -d '\n' <hunted/index.html)" \
-    'The latest hunt failed.*>shrunk</a>.*</tbody></table></div></section><footer>'
+    'The latest hunt failed in 1 of 1 seed.*>shrunk</a>.*</tbody></table></div></div></section><footer>'
+expect_none "it is no other failure" "$(grep -o 'Other failures' hunted/index.html)"
 expect_says "the hunt's page has its cause and its run" "$(cat hunted/hunt.html)" \
-    'durable before acknowledged.*href="./calm-[^"]*/report.html"'
+    'href="./calm-[^"]*/report.html".*durable before acknowledged'
 
 run run calm --seed 1 --time 8 --set rate=1000 --set nodes=3 --set snapshot_entries=3000 --no-report --out long
 run replay last --out long

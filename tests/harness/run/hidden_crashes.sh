@@ -49,7 +49,7 @@ expect_json "nor one that has its title" 0 '.seeds_failed == 0 and .known.copied
 
 node "[ \$((\$(od -An -N1 -tu1 /dev/urandom) % 4)) != 0 ] || exit 1"
 run test s.lua --target ./store.lua --seeds 1..12
-expect_said "an exit in some starts fails a suite, too" 1 'failed by exits/crash'
+expect_said "an exit in some starts fails a suite, too" 1 'cause: exits/crash'
 
 node "$(panic 'no such option')"
 run run s.lua --target ./store.lua --seed 1

@@ -24,14 +24,15 @@ for seed in {1..8}; do
     heads=$((heads + (status == 0))) tails=$((tails + (status == 2)))
 done
 expect "single runs are valid or unknown" [ $((heads && tails && heads + tails == 8)) = 1 ]
-line="exercised .rare. in $heads of 8 seeds"
+row="$heads held, $tails not exercised"
 run test some.lua --seeds 1..8 --junit junit.xml --summary summary.md --out results
-expect_said "their suite passes, and says how many seeds exercised the check" 0 "$line\$"
+expect_said "their suite passes, and says how many seeds exercised the check" 0 "^ +rare +$row\$"
 expect_none "it lists no seed as a failure" "$(grep -E 'seed [0-9]|more seed' out.txt || true)"
-for file in junit.xml summary.md; do expect "$file has the count" grep -Eq "$line" $file; done
+expect "JUnit has the count" grep -q "exercised .rare. in $heads of 8 seeds" junit.xml
+for file in summary.md results/index.html; do
+    expect_says "and so has $file" "$(sed 's/<[^>]*>//g' $file)" "rare$row"
+done
 index_text() { sed -E 's|</?code>|`|g' results/index.html; }
-expect_says "and so has the index" "$(index_text)" "$line"
-expect_none "it shows no backticks" "$(grep -o 'exercised `' results/index.html)"
 expect "all JUnit cases pass" grep -q 'failures="0" errors="0".*skipped="0"' junit.xml
 run test some.lua --seeds 1..8 --json
 expect_says "JSON has the counts" "$(counts)" \
@@ -45,23 +46,24 @@ expect_same "merged shards count as one suite does" "$(counts)" "$whole"
 
 scenario apart.lua 'checks = { exercised_if("one", heads), exercised_if("other", not heads) }'
 run test apart.lua --seeds 1..8
-expect_said "no seed needs to exercise all checks" 0 "one. in $heads" "other. in $tails"
+expect_said "no seed needs to exercise all checks" 0 "one +$heads held" "other +$tails held"
 run test apart.lua --for 600 --seeds 1..8 --junit junit.xml
 expect "nor with --for" grep -q 'errors="0".*skipped="0"' junit.xml
 
 scenario twice.lua 'checks = { exercised_if("rare", true), exercised_if("rare", false) }'
 never='no seed exercised .rare #2.;'
 run test twice.lua --junit junit.xml --out results
-expect_said "a check that is listed twice must be exercised twice" 2 "$never" 'seed 1 +rare: nothing could be checked'
+expect_said "a check that is listed twice must be exercised twice" 2 "$never" 'seed 1: rare: nothing could be checked'
 expect_says "JUnit names it" "$(case_of 'twice.lua exercised')" "<error .*$never"
 expect_says "so does the index" "$(index_text)" "$never"
+expect_none "it shows no backticks" "$(grep -o 'exercised `' results/index.html)"
 run test twice.lua some.lua --seeds 1..8 --max-unknown 50 --junit junit.xml
 expect_said "--max-unknown counts only the runs of that scenario" 0 "$never" 'unknown: 8 of 16 runs'
 expect "and JUnit has no error then" grep -q 'errors="0"' junit.xml
 run test twice.lua some.lua --seeds 1..8 --max-unknown 49
 expect_status "it allows no more" 2
 shards twice
-expect_said "a shard leaves the question to the merge" 0 'rare #2. in 0 of 4 seeds; the merge'
+expect_said "a shard leaves the question to the merge" 0 '^ +rare +4 not exercised$'
 run merge twice --out merged
 expect_said "which names the check" 2 "$never"
 sed -i 's/"detail":/"lost":/' twice/*/shard.jsonl
@@ -70,15 +72,15 @@ expect_said "records without the counts do not pass" 2 'damaged: '
 
 scenario mixed.lua 'checks = { exercised_if("rare", heads), check("vague", function() return heads or nil, "?" end) }'
 run test mixed.lua --seeds 1..8
-expect_said "an undecided run fails a suite, even if it also lacks evidence" 2 "$tails undecided" 'seed [0-9] +vague'
+expect_said "an undecided run fails a suite, even if it also lacks evidence" 2 "$tails undecided" 'seed [0-9]: vague'
 
 scenario both.lua 'checks = { exercised_if("rare", false), check("vague", function() return heads or nil, "?" end) }'
 run hunt both.lua --seeds 1..8 --out results --json
 expect_run "a hunt tells the two kinds apart" 2 \
-    "$tails seeds are undecided.* vague.*$heads seeds are not exercised.* rare"
+    "rare +8 not exercised .*\($heads seeds\).* vague +$tails undecided, $heads held .*\($tails seeds\)"
 expect_same "in JSON, too" "8 $heads $tails" \
     "$(jq '.seeds_unknown, .seeds_not_exercised, .undecided_reasons[].count' out.txt | xargs)"
-expect "and on its page" grep -zq 'Undecided seeds.*vague.*did not exercise.*rare' results/hunt.html
+expect "and on its page" grep -zq "rare.*8 not exercised.*vague.*$tails undecided" results/hunt.html
 
 scenario drawn.lua 'time = 8, client = { pinned = "side" }, workload = register { clients = 12, rate = 30 },
   nemesis = every { times = 1, min = 1, max = 2, duration = 4, fault = function()
@@ -87,7 +89,7 @@ scenario drawn.lua 'time = 8, client = { pinned = "side" }, workload = register 
   checks = { linearizable(), minority_refuses {}, new_leader { within = 2 } }'
 run test drawn.lua --seeds 1..20
 expect_said "Raft passes although most seeds draw another fault than a check needs" 0 \
-    'minority_refuses. in 1?[0-9]\b' 'faults: [a-z ]*kill. in 1?[0-9]\b'
+    'minority_refuses +1?[0-9] held' '^ +kill +1?[0-9] +1?[0-9]$'
 scenario idle.lua 'nemesis = every { min = 0.5, max = 0.6, duration = 0.2, fault = function()
     return choose { process.pause("follower"), disk.read_error("follower") }
   end }'

@@ -43,6 +43,25 @@ check_reports() {
     expect "$world: the page names the test" grep -q 'shop.pay: 1500 ≠ 500' store/s-*/report.html
 }
 
+check_exceptions() {
+    local long failure message=0 lines=''
+    long="Read of $(printf 'x%.0s' {1..120})"
+    for failure in 'http.ReadTimeout: no answer to /orders/'{1,2} 'KeyError: '{a,b} 'AssertionError: got '{1,2} "$long y"; do
+        lines+="echo 'not ok $((++message)) - pays'; echo '# $failure'; "
+    done
+    target "$lines"
+    go '' --json
+    expect_json "$world: failures are grouped by the type of their exception, and no word is cut" 0 \
+        '[.test_failures[].message] | sort == ["AssertionError: got 1", "AssertionError: got 2", "KeyError", $long,
+            "http.ReadTimeout: no answer to"]' --arg long "$long"
+    [ "$world" = sim ] || return 0
+    run hunt s.lua --target ./app.lua --seeds 1..2 --no-coverage --out hunted
+    expect_run "a hunt counts such a group once in a seed" 0 '2 seeds +pays: KeyError '
+    expect_says "$world: its page has them in a table" "$(cat hunted/hunt.html)" \
+        '<td class="r">2</td><td>pays</td><td>KeyError</td>.*<code>allowed_failures = '
+    expect_says "$world: and says that no node exited" "$out" '^exits +2 held$'
+}
+
 check_lists() {
     target "$(junit '$ANTITHESIS_OUTPUT_DIR/a.xml')" 'allowed_failures = { "TIMED OUT", "shop.pay" },'
     go
@@ -188,6 +207,7 @@ check_many_assertions() {
 check_reports
 check_unreadable_reports
 check_output
+check_exceptions
 [ "$world" = sim ] || finish
 check_lists
 check_hidden_failures

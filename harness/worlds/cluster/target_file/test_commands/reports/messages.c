@@ -86,7 +86,9 @@ char *as_one_line(char *text, size_t bytes_max) {
 
     char *kept = buffer_text(&line);
     make_printable(kept);
-    kept[utf8_prefix(kept, bytes_max)] = 0;
+    char *space = strlen(kept) > bytes_max ? memrchr(kept, ' ', bytes_max + 1) : nullptr;
+    bool keeps_enough = space && (size_t)(space - kept) > bytes_max / 2; /* a huge word must be cut after all */
+    *(keeps_enough ? space : kept + utf8_prefix(kept, bytes_max)) = 0;
     return kept;
 }
 
