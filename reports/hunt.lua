@@ -73,7 +73,7 @@ end
 function hunt.known_text(known)
   if known.count == 0 then return ('no seed had a cause with "%s"'):format(known.text) end
   local stuck = known.without_progress > 0
-    and ("; in %d of them, the cluster also stopped making progress, which this bug may explain"):format(known.without_progress) or ""
+    and ("; in %d, the cluster also stalled, perhaps because of this bug"):format(known.without_progress) or ""
   return ("%s, first seed %d%s"):format(text.plural(known.count, "seed"), known.seed, stuck)
 end
 
@@ -82,9 +82,10 @@ local function known_section(h)
   local rows = list.map(all, function(known)
     return { html.b(html.value(known.name)), {
       html.div { text.capital(hunt.known_text(known)), "." },
-      list.map(properties.causes(known), function(cause) return html.div { "Seed " .. cause.seed, ": ", cause.why } end),
+      list.map(properties.causes(known), function(c) return html.div { "Seed " .. c.seed, ": ", c.why } end),
       known.count > 0 and page.command("Replay", h.replays[known.name]),
-      known.common and { html.div { properties.common_text(known.common), "." }, page.command("Avoid", known.common.avoid) },
+      known.common and { html.div { properties.common_text(known.common), "." },
+        page.command("Avoid", known.common.avoid) },
     } }
   end)
   return rows[1] and page.section { class = "stacked properties", title = "Known causes",

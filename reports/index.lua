@@ -60,7 +60,8 @@ end
 local function causes_line(folder, row)
   local causes = list.map(properties.causes(row), function(cause, i)
     local title = html.value(cause.title or cause.name)
-    return { i > 1 and ", ", report_link(folder, cause.run, title) or title, cause.title and { " (", cause.check, ")" } }
+    return { i > 1 and ", ", report_link(folder, cause.run, title) or title,
+      cause.title and { " (", cause.check, ")" } }
   end)
   return causes[1] and { (row.seeds_failed or 0) > 0 and seeds_text(row) .. " failed: ", causes }
 end
@@ -151,7 +152,7 @@ local function table_section(folder, row, is_alone)
   local section = (is_valid(row) and not is_alone) and page.folded or page.section
   return checks and section {
     class = not is_valid(row) and row.verdict, title = text.scenario(row.file),
-    note = ("%s; %s%s"):format(setup_of(row), seeds_text(row), has_failed(row) and row.seeds_failed > 0 and " failed" or ""),
+    note = ("%s; %s%s"):format(setup_of(row), seeds_text(row), (row.seeds_failed or 0) > 0 and " failed" or ""),
     html.div { class = "stacked properties", checks }, faults and html.div { class = "faults", faults },
   }
 end

@@ -24,7 +24,9 @@ local properties = {}
 
 -- Returns copies of the members of an object, sorted by their keys. Each has its key as `name`.
 function properties.named(object)
-  return list.map(list.keys(object), function(name) return setmetatable({ name = name }, { __index = object[name] }) end)
+  return list.map(list.keys(object), function(name)
+    return setmetatable({ name = name }, { __index = object[name] })
+  end)
 end
 
 local function commonest_first(groups)
@@ -64,12 +66,13 @@ local function check_row(name, counts, groups)
   row.seeds = table.concat(list.pluck(row.parts, "text"), ", ")
   local worst = row.parts[1] and row.parts[1].key
   row.rank = worst == "failed" and 1 or row.causes[1] and 2 or worst ~= "held" and 3 or row.parts[2] and 4 or 5
+  row.has_problem = row.rank <= 3
   return worst and worst ~= "stopped" and row
 end
 
 -- Returns a row for each check, failures first. It has the `name`, the `parts` of its seeds, the same as the text
--- `seeds`, and its `causes`. Those are groups of the result, each with its `outcome` and a `title`. A check that another
--- failure has stopped in all seeds has no row.
+-- `seeds`, `has_problem`, and its `causes`. Those are groups of the result, each with its `outcome` and a `title`.
+-- A check that another failure has stopped in all seeds has no row.
 function properties.checks(result)
   local groups, all = groups_of(result), {}
   for _, group in ipairs(groups) do all[group.check] = {} end
@@ -83,7 +86,8 @@ end
 function properties.faults(result)
   local rows = properties.named(result.fault_kinds)
   for _, row in ipairs(rows) do
-    row.remark = row.took_effect == 0 and (row.why and ("seed %d: %s"):format(row.seed, row.why) or "none had an effect")
+    row.remark = row.took_effect == 0
+      and (row.why and ("seed %d: %s"):format(row.seed, row.why) or "no run shows why")
   end
   return list.sorted(rows, function(row) return row.remark and math.mininteger or -row.started end)
 end
@@ -166,7 +170,8 @@ local function cause_cell(result, cause, view)
     view.command("Replay", cause.replay),
     view.has_commands_for_runs and stored.replay and view.command("From its directory", stored.replay),
     view.more and view.more(cause),
-    cause.common and { html.div { properties.common_text(cause.common), "." }, view.command("Avoid", cause.common.avoid) },
+    cause.common and { html.div { properties.common_text(cause.common), "." },
+      view.command("Avoid", cause.common.avoid) },
   }
 end
 
@@ -178,7 +183,8 @@ local function seeds_cell(row, seeds)
   end)
   return { html.div(words), seeds and seeds > 0 and html.svg { class = "bar", list.map(row.parts, function(part)
     used = used + part.count
-    return html.rect { class = part.verdict, x = percent(used - part.count), width = percent(part.count), height = "100%" }
+    return html.rect { class = part.verdict, x = percent(used - part.count),
+      width = percent(part.count), height = "100%" }
   end) } }
 end
 

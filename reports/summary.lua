@@ -20,7 +20,9 @@ function VIEW.command(_, command) return html.div(html.code(text.one_line(comman
 
 function VIEW.table(columns, rows)
   local function cells(tag, row)
-    return html.tr(list.map(columns, function(column, i) return tag { align = column.class == "r" and "right", row[i] } end))
+    return html.tr(list.map(columns, function(column, i)
+      return tag { align = column.class == "r" and "right", row[i] }
+    end))
   end
   return html.table { cells(html.th, columns), list.map(rows, function(row) return { "\n", cells(html.td, row) } end) }
 end

@@ -236,10 +236,11 @@ end
 
 function results.test(out, test) print_tables(out, test, properties.checks(test), properties.faults(test), "    ") end
 
--- For a test among others that has not passed.
+-- For a test among others that has not passed. Its checks may all have held, as when it is slower than its baseline.
 function results.test_problems(out, test)
   local idle = list.filter(properties.faults(test), function(row) return row.remark and test.verdict == "unknown" end)
-  properties.print_checks(out, test, properties.checks(test), "    ")
+  local checks = properties.checks(test)
+  if list.pluck(checks, "has_problem")[1] then properties.print_checks(out, test, checks, "    ") end
   properties.print_faults(out, idle, "    ")
 end
 

@@ -63,12 +63,12 @@ static struct buffer describe_failures(const json_t *test, enum audience audienc
     return out;
 }
 
-/* Returns the lines that say what the table of a test does not. */
-static struct buffer describe_remarks(const json_t *test) {
+/* Returns the lines that say what the table of a test does not. A terminal gets those of a regression test earlier. */
+static struct buffer describe_remarks(const json_t *test, enum audience audience) {
     const json_t *more = json_object_get(test, UNPRINTED);
     struct buffer out = {};
-    buffer_printf(&out, "%s%s%s", json_text_at(more, "regression"), json_text_at(more, "expected_note"),
-                  json_text_at(more, "gaps"));
+    buffer_printf(&out, "%s%s%s", audience == FOR_CI ? json_text_at(more, "regression") : "",
+                  json_text_at(more, "expected_note"), json_text_at(more, "gaps"));
     describe_problems(more, &out);
     return out;
 }
@@ -129,17 +129,19 @@ static void print_heading(FILE *out, const json_t *test) {
     buffer_free(&remarks);
 }
 
-/* Of the tests that pass, only a suite's single one gets its table, or a large suite would bury its failures. */
+/* Of the tests that pass, only a suite's single one gets its table, or a large suite would bury its failures.
+ * With a baseline, the table of the comparison is the result. */
 static void print_test(const struct test_command *k, json_t *test) {
     FILE *out = cli_out(k->c);
     bool passes = cli_parse_verdict(json_text_at(test, "verdict")) == VERDICT_VALID;
     print_heading(out, test);
-    if (k->c->verbose || (k->suite.count == 1 && !k->c->quiet))
+    print_indented(out, json_string_at(json_object_get(test, UNPRINTED), "regression"), "    ");
+    if (k->c->verbose || (k->suite.count == 1 && !k->suite.baseline && !k->c->quiet))
         cli_print_text(k->c, "results.test", test);
     else if (!passes)
         cli_print_text(k->c, "results.test_problems", test);
 
-    struct buffer remarks = describe_remarks(test);
+    struct buffer remarks = describe_remarks(test, FOR_TERMINAL);
     print_indented(out, (char *)remarks.data, "    ");
     buffer_free(&remarks);
     findings_print(out, json_object_get(test, "findings"));
@@ -222,7 +224,7 @@ static void log_test(const struct cli *c, const struct test *t, const json_t *te
     }
     const json_t *more = json_object_get(test, UNPRINTED);
     json_int_t baseline = json_integer_at(more, "baseline");
-    struct buffer why = {}, remarks = describe_remarks(test);
+    struct buffer why = {}, remarks = describe_remarks(test, FOR_CI);
     if (json_string_at(more, "as_expected")) buffer_printf(&why, "%s\n", json_text_at(more, "as_expected"));
     buffer_printf(&why, "%s", (char *)remarks.data);
     buffer_free(&remarks);
@@ -397,7 +399,7 @@ static int write_summary(const char *path, const struct suite *s, const json_t *
     json_t *tests = json_array();
     for (size_t i = 0; i < s->count; i++) {
         json_t *test = test_json(s, s->tests[i], false);
-        struct buffer remarks = describe_remarks(test);
+        struct buffer remarks = describe_remarks(test, FOR_CI);
         json_object_update_new(json_object_get(test, UNPRINTED),
                                json_pack("{s:o, s:o}", "remarks",
                                          result_text(remarks.size ? (char *)remarks.data : nullptr), "margins",

@@ -56,7 +56,7 @@ static bool is_type(const char *name, size_t size, bool is_qualified) {
            (is_qualified || ends_with(name, size, "Error") || ends_with(name, size, "Exception"));
 }
 
-/* Of these types, only the message says what went wrong: "Error: refused" is another failure than "Error: paid twice". */
+/* Of these types, only the message says what went wrong: "Error: refused" differs from "Error: paid twice". */
 static bool is_general_type(const char *name, size_t size) {
     static const char *const names[] = {"Error", "Exception", "RuntimeError", "RuntimeException", "Failed"};
     static const char *const parts[] = {"Assert", "Comparison", "Expect", "Failure"};

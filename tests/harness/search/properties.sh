@@ -21,7 +21,8 @@ return { nodes = 3, time = 1.5, min_ops = 1, workload = register { rate = 50 },
   end }
 END
 table() { # the filter that selects the hunt or the test
-    jq -cS "$1"' | {checks, fault_kinds, causes, undecided_reasons, not_exercised_reasons} | del(.[][] | .run, .common)' out.txt
+    jq -cS "$1"' | {checks, fault_kinds, causes, undecided_reasons, not_exercised_reasons} |
+        del(.[][] | .run, .common)' out.txt
 }
 text_of() { tr '\n' ' ' <"$1" | sed -E 's/<(style|script)>[^<]*//g; s/<[^>]*>/ /g; s/ +,/,/g' | tr -s ' '; }
 hunt=(hunt shop.lua --seeds 1..12 --keep-going --no-shrink)
@@ -36,7 +37,8 @@ expect_json "a moment has its first seed" 1 '.moment_seeds["the fourth turn"] ==
 expect_said "the terminal has the rows" 1 '^orders +4 failed, 8 held +Failed check \(4 seeds\)$' \
     '^ +first seed 2: orders: order <b> has' '^ +harrow run shop.lua .*--seed 2$' '^vague +2 undecided, 10 held' \
     '^recovers +12 held$' '^pause +24 +24$' '^disk read error +12 +0 +seed 1: it met [0-9]+ disk calls'
-expect_same "failures come first" 'orders paid' "$(grep -A 99 '^check ' err.txt | grep -o '^[a-z]*' | sed -n 2,3p | xargs)"
+expect_same "failures come first" 'orders paid' \
+    "$(grep -A 99 '^check ' err.txt | grep -o '^[a-z]*' | sed -n 2,3p | xargs)"
 expect_said "it says whether the hunt still finds anything" 1 \
     '^trend +(2 causes and .* had appeared by seed 6|Seeds 7 to 12 still added 0 of 2 causes)'
 whole=$(table .) moments=$(jq -cS .moment_seeds out.txt)
@@ -44,11 +46,14 @@ read -ra words <<<"$(grep -m 1 -o 'harrow show .*' err.txt)"
 run "${words[@]:1}"
 expect_says "the command of a cause shows its run" "$out" 'orders: order <b> has'
 
-rows='orders 4 failed, 8 held Failed check \(4 seeds\) First seed 2: orders: order &lt;b&gt; has.*paid 2 failed, 10 held'
-rows+='.*vague 2 undecided, 10 held.*disk read error 12 0 Seed 1: it met [0-9]+ disk calls.*pause 24 24'
+rows='orders 4 failed, 8 held Failed check \(4 seeds\) First seed 2: orders: order &lt;b&gt; has'
+rows+='.*paid 2 failed, 10 held.*vague 2 undecided, 10 held'
+rows+='.*disk read error 12 0 Seed 1: it met [0-9]+ disk calls.*pause 24 24'
 expect_says "the page has the same rows" "$(text_of hunted/hunt.html)" "$rows"
-expect_says "a chart shows when causes appeared" "$(text_of hunted/hunt.html)" 'Causes so far the last new one at seed 6'
-expect_same "each cause opens its run" 2 "$(grep -o 'href="./shop-[^"]*/report.html"' hunted/hunt.html | sort -u | wc -l)"
+expect_says "a chart shows when causes appeared" "$(text_of hunted/hunt.html)" \
+    'Causes so far the last new one at seed 6'
+expect_same "each cause opens its run" 2 \
+    "$(grep -o 'href="./shop-[^"]*/report.html"' hunted/hunt.html | sort -u | wc -l)"
 
 run "${hunt[@]}" -j 3 --no-report --json
 expect_same "several workers count alike" "$(table .) $(jq -cS .moment_seeds out.txt)" "$whole $moments"
@@ -58,7 +63,8 @@ expect_same "and so do shards" "$(table .) $(jq -cS .moment_seeds out.txt)" "$wh
 
 run test shop.lua --seeds 1..12 -j 3 --out suite --summary summary.md --json
 expect_same "a suite counts like a hunt" "$(table '.scenarios[0]')" "$whole"
-expect_said "and prints the same rows" 1 'invalid \(6 of 12 seeds failed, 2 undecided\)' '^    orders +4 failed, 8 held +Failed check'
+expect_said "and prints the same rows" 1 'invalid \(6 of 12 seeds failed, 2 undecided\)' \
+    '^    orders +4 failed, 8 held +Failed check'
 expect_says "its page says how many seeds failed" "$(text_of suite/index.html)" "failed in 6 of 12 seeds.*$rows"
 expect_none "the runs of its causes are no other failures" "$(grep -o 'Other failures' suite/index.html)"
 expect_says "the summary has the rows" "$(text_of summary.md)" "6 of 12 seeds failed.*$rows"

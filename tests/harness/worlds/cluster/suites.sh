@@ -46,7 +46,8 @@ check_reports() {
 check_exceptions() {
     local long failure message=0 lines=''
     long="Read of $(printf 'x%.0s' {1..120})"
-    for failure in 'http.ReadTimeout: no answer to /orders/'{1,2} 'KeyError: '{a,b} 'AssertionError: got '{1,2} "$long y"; do
+    for failure in 'http.ReadTimeout: no answer to /orders/'{1,2} 'KeyError: '{a,b} \
+        'AssertionError: got '{1,2} "$long y"; do
         lines+="echo 'not ok $((++message)) - pays'; echo '# $failure'; "
     done
     target "$lines"
