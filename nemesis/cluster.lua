@@ -109,6 +109,7 @@ end
 --| @example cluster:inject { kind = "link", name = "bad line", links = { [1] = cluster:without(1) }, loss = 0.1 }
 function Cluster:inject(spec)
   spec.colour = spec.colour or colours[spec.kind]
+  spec.name = self.fault_name or spec.name -- an event of a timeline can rename its fault
   if spec.kind == "members" and not members_can_change() then selection.follow_members() end
   local handle = { id = core.begin(spec), kind = spec.kind, nodes = spec.nodes or {}, spec = spec }
   self.active[#self.active + 1] = handle

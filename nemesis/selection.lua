@@ -615,7 +615,7 @@ function Cluster:pick(who)
   for _, node in ipairs(has_services and numbered(who) or who) do
     if has_services then services.refuse_one_shot(node) end
     if node > places then core.status(node) end -- which raises the error
-    if node > founders then core.names_spare(node) end
+    if node > founders and not self.lists_slots then core.names_spare(node) end
     if not contains(chosen, node) then chosen[#chosen + 1] = node end
   end
   if #chosen == 0 then core.fail("the list of nodes is empty; " .. core.nil_hint) end

@@ -7,7 +7,7 @@ local faults = {}
 local colour = "#e377c2" -- as for the other network faults
 
 local RANGES = { port = { 1, 65535 }, status = { 200, 599 }, p = { 0.000001, 1 }, by = { 0.000001, 600 },
-  bytes = { 1, 1e15 } }
+  bytes = { 1, 2 ^ 50 } }
 
 local function read_options(what, given, defaults)
   defaults.from, defaults.to, defaults.port, defaults.clients = args.none, args.none, args.none, false

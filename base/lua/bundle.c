@@ -194,16 +194,21 @@ void lua_bundle_list(const char *path, struct bytes text, struct buffer *out) {
     }
 }
 
-/* Pushes the lines of the copy that begins at `at`, without their margin. */
+/* Returns the line of a copy at *at without its margin, and moves on. After the last line, the result is empty. */
+static struct bytes next_line(const uint8_t **at, const uint8_t *end) {
+    size_t margin = strlen(MARGIN);
+    if ((size_t)(end - *at) < margin || memcmp(*at, MARGIN, margin) != 0) return (struct bytes){};
+    const uint8_t *line = *at + margin, *newline = memchr(line, '\n', (size_t)(end - line));
+    *at = newline ? newline + 1 : end;
+    return bytes_of(line, (size_t)(*at - line));
+}
+
+/* Pushes the lines of the copy that begins at `at`. */
 static struct bytes push_copy(lua_State *L, const uint8_t *at, const uint8_t *end) {
-    size_t margin = strlen(MARGIN), size;
+    size_t size;
     luaL_Buffer b;
     luaL_buffinit(L, &b);
-    for (const uint8_t *next; (size_t)(end - at) >= margin && memcmp(at, MARGIN, margin) == 0; at = next) {
-        next = memchr(at, '\n', (size_t)(end - at));
-        next = next ? next + 1 : end;
-        luaL_addlstring(&b, (const char *)at + margin, (size_t)(next - at) - margin);
-    }
+    for (struct bytes line; (line = next_line(&at, end)).size;) luaL_addlstring(&b, (const char *)line.data, line.size);
     luaL_pushresult(&b);
     const char *text = lua_tolstring(L, -1, &size);
     return bytes_of(text, size);
@@ -213,6 +218,18 @@ bool lua_bundle_push(lua_State *L, struct bytes text, const char *file) {
     const uint8_t *copy = find_copy(text, file);
     if (copy) push_copy(L, copy, text.data + text.size);
     return copy != nullptr;
+}
+
+bool lua_bundle_copy(struct bytes text, const char *file, struct buffer *out) {
+    const uint8_t *at = find_copy(text, file);
+    for (struct bytes line; at && (line = next_line(&at, text.data + text.size)).size;)
+        buffer_append(out, line.data, line.size);
+    return at != nullptr;
+}
+
+struct bytes lua_bundle_own(struct bytes text) {
+    const uint8_t *first = find(text, HEADING);
+    return first ? bytes_of(text.data, (size_t)(first - text.data)) : text;
 }
 
 int lua_bundle_require(lua_State *L, const char *path, struct bytes text, lua_bundle_compile *compile) {

@@ -22,7 +22,9 @@ void lua_bundle_list(const char *path, struct bytes text, struct buffer *out);
 /* lua_bundle also appends the YAML file of each experiment("FILE"). */
 bool lua_bundle_is_experiment(const char *path); /* by its extension */
 void lua_bundle_append(struct buffer *text, const char *file, struct bytes content);
-bool lua_bundle_push(lua_State *L, struct bytes text, const char *file); /* pushes the copy, if there is one */
+bool lua_bundle_push(lua_State *L, struct bytes text, const char *file);       /* pushes the copy, if there is one */
+bool lua_bundle_copy(struct bytes text, const char *file, struct buffer *out); /* appends it, if there is one */
+struct bytes lua_bundle_own(struct bytes text);                                /* returns the text without its copies */
 
 /* Implements require(name) for the file `path`. `compile` pushes the function of a required file, or raises an error.
  * `chunk` is the path of that file after a "=". */

@@ -4,7 +4,7 @@
 #     lasting-tests.sh [COUNT | MUTANT...]    that many planted bugs, drawn with a fixed seed; default 30
 #
 # Prints a line for each bug: how many of three changes the test survives, the same for the shrunk scenario with its
-# single seed, the verdict without the bug, and the CPU seconds of that test and of the hunt with --write.
+# single seed, the verdict without the bug, the CPU seconds of that test and of the hunt with --write, and its lines.
 set -euo pipefail
 harrow=$(realpath -e "${HARROW:-$(dirname "$0")/../../build/harrow}")
 TIMEFORMAT='%U %S'
@@ -20,7 +20,7 @@ cpu_seconds() { # output file, command...
 
 scaled() { # file, setting, its default, factor
     awk -v name="$2" -v value="$3" -v factor="$4" '
-        /^ *\{ "/ { next } # an event of the timeline
+        /^(--\|)? *\{ / { next } # an event of the timeline
         match($0, "[ {]" name " = [0-9.e-]+") { split(substr($0, RSTART, RLENGTH), parts, "= "); value = parts[2] }
         END { printf "%s=%.9f\n", name, value * factor }' "$1"
 }
@@ -33,8 +33,10 @@ changes() { # file
 }
 
 survived() { # file, bug, cause, command, jq filter
-    local change count=0
-    for change in $(changes "$1"); do
+    local change count=0 settings=$1
+    # The shrunk scenario has a copy of the scenario that the test extends.
+    ! grep -q '^  extends = ' "$1" || settings=$(jq -r .shrinking.smallest hunt.json)
+    for change in $(changes "$settings"); do
         "$harrow" "$4" "$1" --mutant "$2" --set "$change" --json >try.json 2>try.err || true
         ! jq -e --arg cause "$3" "$5" try.json >/dev/null || count=$((count + 1))
     done
@@ -53,6 +55,7 @@ measure() { # bug
     new=$(survived test.lua "$1" "$cause" test '.scenarios[0].regression.failed_now > 0')
     testing=$(cpu_seconds fixed.json "$harrow" test test.lua --json)
     echo "$1 test=$new shrunk=$old fixed=$(jq -r .verdict fixed.json) testing=$testing writing=$writing" \
+        "lines=$(wc -l <test.lua)" \
         "$(jq -r '.shrinking.test | "rate=\(.failed)/\(.tried) weak=\(.weak) \(.form)"' hunt.json)"
 }
 

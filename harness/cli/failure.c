@@ -4,8 +4,11 @@
 
 #include <stdlib.h>
 #include <sys/param.h>
+#include <sys/stat.h>
 
 #include "base/clock.h"
+#include "base/file.h"
+#include "base/lua/bundle.h"
 #include "harness/run/drive/conceal.h"
 #include "harness/run/recheck.h"
 
@@ -53,9 +56,10 @@ static void print_shrunk_scenario(const struct cli *c, const struct shrunk *s) {
         s->wall_seconds);
     struct buffer concealed = {};
     run_conceal_scenario(&s->options, bytes_of(s->text.data, s->text.size), &concealed);
+    concealed.size = lua_bundle_own(bytes_of(concealed.data, concealed.size)).size;
     const char *text = buffer_text(&concealed);
     while (!c->verbose && strncmp(text, "--", 2) == 0) text = strchr(text, '\n') + 1; /* these repeat the result */
-    if (!c->quiet && s->text.size <= PRINTED_SCENARIO_BYTES_MAX) print_excerpt(c, text, "", SCREEN_LINES * 2 / 3);
+    if (!c->quiet && concealed.size <= PRINTED_SCENARIO_BYTES_MAX) print_excerpt(c, text, "", SCREEN_LINES * 2 / 3);
     buffer_free(&concealed);
     if (s->crashes)
         print_fitted(out, "warning: harrow itself failed in %lu of these runs, so a smaller scenario may exist (%s)\n",
@@ -262,12 +266,24 @@ int cli_shrink(const struct cli *c, const struct run_options *o, const char *fol
     return failed;
 }
 
+/* An empty file, such as one from mktemp, has nothing to lose. */
+static int refuse_users_file(const char *path, struct error *e) {
+    struct stat status;
+    if (stat(path, &status) || !S_ISREG(status.st_mode) || !status.st_size) return 0;
+    struct buffer start = {};
+    (void)file_read(path, sizeof TEST_HEADING, &start);
+    bool is_ours = is_written_by_harrow(bytes_of(start.data, start.size));
+    buffer_free(&start);
+    if (is_ours) return 0;
+    return error_set(e, "--write: %s exists, and harrow did not write it; choose another name, or delete it", path);
+}
+
 int cli_check_write_option(const struct cli *c, const struct run_options *o, struct error *e) {
     const char *write_path = c->given[OPTION_WRITE];
     for (size_t i = 0; write_path && i < o->sets_count; i++)
         if (strpbrk(o->sets[i].value, " \t\r\n"))
             return error_set(e, "--write cannot save --set %s, because the value contains a space", o->sets[i].key);
-    return write_path ? result_check_writable(write_path, e) : 0;
+    return write_path && (refuse_users_file(write_path, e) || result_check_writable(write_path, e)) ? -1 : 0;
 }
 
 static int check_invalid(const struct cli *c, const struct run_info *info, struct error *e) {

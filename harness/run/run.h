@@ -30,10 +30,13 @@ struct journal_event {
     uint64_t began_ns;         /* after that wait; it names the event, so no edit of a plan changes it */
     uint32_t nemesis, episode; /* as in struct script_cluster */
     uint8_t leader;            /* just before the event; NODE_NONE if harrow knew none */
+    uint32_t fault;            /* its index in the history; UINT32_MAX for a transfer */
+    char name[128];            /* of the fault, as the history has it; "" for a transfer */
 };
 struct journal {
     struct journal_event *events; /* the owner of the journal frees this array */
     size_t count, capacity;
+    const struct world_config *world; /* of the run; valid until its runner is freed or runs again */
 };
 
 struct fault_choice { /* selects faults as they begin; all zero: none */

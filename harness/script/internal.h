@@ -112,6 +112,7 @@ struct script_limits { /* what the sandbox enforces */
 
 struct script_loading {                    /* what loading takes and collects */
     const struct script_options *options;  /* valid only while loading */
+    const char *extended;                  /* the name of the extended scenario while that is running, or NULL */
     bool *sets_used;                       /* for each element of options->sets, whether the scenario used it */
     const char *overrides[SETTINGS_COUNT]; /* the values that --set has put into the scenario's table, or NULL */
     json_t *params;                        /* the names and values that the scenario declared with param() */

@@ -58,7 +58,7 @@ static void compile_cached(lua_State *L, struct bytes text) {
     }
 }
 
-static void compile_required(lua_State *L, const char *chunk, struct bytes text) {
+void modules_compile_required(lua_State *L, const char *chunk, struct bytes text) {
     struct script *s = script_of(L);
     struct error e;
     if (source_check(chunk + 1, text, &e)) luaL_error(L, "%s", e.text);
@@ -71,7 +71,7 @@ static void compile_required(lua_State *L, const char *chunk, struct bytes text)
 static int require_file(lua_State *L) {
     const struct script *s = script_of(L);
     if (s->loaded) script_fail(L, "require works only while the scenario is being loaded; call it at the top");
-    return lua_bundle_require(L, s->name, s->text, compile_required);
+    return lua_bundle_require(L, s->load.extended ? s->load.extended : s->name, s->text, modules_compile_required);
 }
 
 /* Pushes the table of functions that only library modules get. */
@@ -172,6 +172,7 @@ static bool is_shipped(const char *name, struct bytes text) {
 static int load_scenario_protected(lua_State *L) {
     if (!experiment_run_wrapped(L) && !script_run_file(L))
         script_fail_at(L, 0, "a scenario must return a table: return { workload = ... }");
+    extends_apply(L);
     scenario_read(L);
     return 0;
 }
@@ -275,6 +276,10 @@ bool script_uses_up(const struct script *s, const char *parameter) {
     return is_of_draw && json_object_get(s->load.params, parameter) && strcmp(parameter, "known_bugs") != 0;
 }
 
+bool script_has_parameter(const struct script *s, const char *name) {
+    return json_object_get(s->load.params, name) != nullptr;
+}
+
 void script_reseed(struct script *s, uint64_t seed) {
     s->seed = seed;
     s->nemeses.reseeded = true;
@@ -337,8 +342,9 @@ int script_find(const char *argument, char **name, struct bytes *text, struct er
         if (find_embedded(argument, name, text) == 0) return 0;
         return refuse_argument(argument, why, e);
     }
-    if (lua_bundle_is_experiment(argument) ? experiment_wrap(argument, &content, e)
-                                           : lua_bundle(argument, &content, e)) {
+    if (lua_bundle_is_experiment(argument)
+            ? experiment_wrap(argument, &content, e)
+            : lua_bundle(argument, &content, e) || extends_bundle(argument, &content, e)) {
         buffer_free(&content);
         return -1;
     }

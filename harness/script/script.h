@@ -145,6 +145,15 @@ struct target_settings { /* the field `settings`, sorted by name */
     struct script_set items[TARGET_SETTINGS_MAX];
 };
 
+struct extension { /* the field `extends` */
+    const char
+        *name; /* a path that starts at the scenario's directory, or a shipped scenario; NULL without the field */
+    bool has_seed;
+    uint64_t seed; /* for the calls of between() in that scenario */
+};
+/* A scenario's text has a copy of the scenario that it extends under this name; see base/lua/bundle.h. */
+#define EXTENDED_FILE "(extended scenario)"
+
 struct scenario { /* the plain data of a scenario; the script owns it */
     const char *name, *doc;
     const char *operation;       /* the field `needs`: an operation that only some target files have; or NULL */
@@ -168,6 +177,7 @@ struct scenario { /* the plain data of a scenario; the script owns it */
     struct expectation *expectations;
     size_t expectations_count;
     struct regression regression;
+    struct extension extends;
     const char *options_json;                 /* the values of all parameters, for the report */
     struct generator *workload, *final_reads; /* final_reads may be NULL */
     struct generator *last_calls;             /* makes them; may be `workload`, or NULL */
@@ -184,6 +194,7 @@ struct scenario { /* the plain data of a scenario; the script owns it */
     bool ordered;                      /* the workload needs a total order of changes: ranges, revisions, leases */
     bool omits_cas;                    /* its workload has the default mix, but the target has no cas */
     bool lists_operations;             /* it has the field `operations`, as a shrunk scenario does */
+    bool calls_between;                /* while it loads, with the seed of the run */
     bool early_stop;                   /* see run/early_stop.c */
     bool rate_unused;                  /* --set gave a rate, but the scenario lists its operations */
     uint64_t settings[SETTINGS_COUNT]; /* a hash of each setting's value; 0 if the scenario omits the setting */
@@ -284,6 +295,7 @@ const struct notes *script_notes(const struct script *s);
 char *script_drawn_text(const struct script *s, struct bytes text);
 /* Returns whether the drawn text already reflects this --set, so that a rerun of the text must omit it. */
 bool script_uses_up(const struct script *s, const char *parameter);
+bool script_has_parameter(const struct script *s, const char *name); /* whether it has declared it with param() */
 /* Runs the Lua check of that index on the finished history. */
 void script_check(struct script *s, int lua_index, const struct history *h, struct check_result *out);
 /* Runs a check program on the finished history. If it gives no proper answer, the verdict is unknown. `interrupts` may
@@ -305,6 +317,8 @@ void script_check_model(struct script *s, int lua_index, const struct history *h
 /* Finds a scenario by its path, or a shipped one by its name ("leader-kill" or "scenarios/leader-kill.lua"). The caller
  * frees *name and *text. */
 [[nodiscard]] int script_find(const char *argument, char **name, struct bytes *text, struct error *e);
+/* The same for the scenario that the file at `path` extends by this name. */
+[[nodiscard]] int script_find_extended(const char *path, const char *name, struct buffer *text, struct error *e);
 bool script_is_experiment(const char *path); /* whether it is a YAML file for Chaos Mesh or Litmus */
 /* Returns the argument for which script_find finds this scenario again. The caller frees it. */
 char *script_argument(const char *name, struct bytes text);

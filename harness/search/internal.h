@@ -40,8 +40,8 @@ struct plan_origin { /* the failing run from which all plans are derived */
     struct script *script;
     const struct scenario *scenario;
     const struct history *history;
-    char *text;              /* the scenario, with its random values filled in */
-    struct script_set *sets; /* the --set options that `text` still needs */
+    struct plan_source *source; /* how a written plan gets the Lua code of the scenario; see shrink/source.c */
+    struct script_set *sets;    /* the --set options that this code still needs */
     size_t sets_count;
     bool has_known_bugs; /* sets[0] is known_bugs, which the workloads read */
     char *check, *why;   /* the check that failed, and its message */
@@ -52,7 +52,8 @@ struct plan_origin { /* the failing run from which all plans are derived */
     const json_t *explanation;      /* as in struct shrink_options */
     bool fails_early;               /* the failure shows before the recovery */
     bool has_other_causes;          /* another check may decide a run that has this cause */
-    bool sets_its_limit;  /* the check is the scenario's own, so other faults could make a correct system fail it */
+    bool sets_its_limit;  /* the check is a limit for the scenario's faults; with others, a correct system may fail */
+    bool has_own_check;   /* the check is the user's function or program, which may contain such a limit */
     bool liveness;        /* the failure is one of liveness, which a change of settings alone could cause */
     bool broke_invariant; /* an invariant failed, which ends a run at once */
 };
@@ -70,9 +71,12 @@ struct plan {
     uint32_t events_count, ops_count;
 
     /* The remaining members are set only in the form of a regression test; see forms.c. */
-    bool has_steady_load;                /* instead of `ops`, the workload runs on their keys */
-    bool uses_roles;                     /* the events name their nodes by what they were at that time */
-    bool varies_pace;                    /* the seed stretches all times by one factor */
+    bool has_steady_load; /* instead of `ops`, the workload runs on their keys */
+    bool uses_roles;      /* the events name their nodes by what they were at that time */
+    bool varies_pace;     /* the seed stretches all times by one factor */
+    bool keeps_lengths;   /* but it only delays the faults, and leaves their lengths and strengths */
+    uint32_t rounds;      /* if above 1, the events repeat, `period_ns` apart */
+    uint64_t period_ns;
     const char *test_path;               /* where the scenario will be, or NULL */
     const struct regression *regression; /* the field of that name, or NULL */
 };
@@ -113,7 +117,7 @@ struct form { /* a way to write a failure as a regression test */
     bool has_fixed_times; /* shrinking has left them at the edge of the failure */
     uint64_t events;      /* estimates the cost of a run */
 };
-#define FORMS_MAX 8u
+#define FORMS_MAX 12u
 /* Stores the different forms of a shrunk plan, and returns their number. The caller frees their plans. */
 size_t forms_of(const struct plan *shrunk, struct form forms[FORMS_MAX]);
 

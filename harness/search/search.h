@@ -168,7 +168,16 @@ struct regression_options {
     uint64_t deadline_wall_ns;                               /* 0: none */
     void (*progress)(uint64_t runs, double share_of_budget); /* optional */
 };
-#define FORM_NAME_BYTES 64u
+/* In every release, a shrunk scenario and a regression test begin with these words. */
+#define SHRUNK_HEADING "-- Found by harrow"
+#define TEST_HEADING "-- A regression test. harrow found this failure"
+bool is_written_by_harrow(struct bytes text);
+
+/* Returns the call that starts a fault of the journal's run, such as process.kill("db"), or NULL if no function can.
+ * The caller frees it. */
+char *fault_call_text(const struct run_options *o, const struct journal *j, uint32_t fault);
+
+#define FORM_NAME_BYTES 128u
 struct regression_test {
     struct buffer text; /* the scenario; the caller frees it */
     uint64_t seed;      /* with which it fails */
@@ -189,6 +198,7 @@ struct observations { /* what the nodes of a third-party system did in a run, be
     struct logs logs;
     struct late_packet *late;
     size_t late_count, late_capacity;
+    struct journal journal;
 };
 void observations_attach(struct observations *seen, struct run_options *o); /* a run with `o` then fills `seen` */
 void observations_free(struct observations *seen);

@@ -36,22 +36,23 @@ static bool may_crash(const struct fault_spec *spec) {
 }
 
 /* Appends an event to the journal, if there is a journal, and returns the event's index. */
-static size_t add_to_journal(struct injector *in, const struct fault_spec *spec, struct awaited_moment moment,
-                             uint8_t leader) {
+static size_t add_to_journal(struct injector *in, const struct fault_request *r, uint32_t record, uint8_t leader) {
     struct journal *j = in->options->journal;
     if (!j) return 0;
     ARRAY_ROOM(j->events, j->count, j->capacity);
     struct journal_event *e = &j->events[j->count];
-    *e = (struct journal_event){*spec, spec->kind == FAULT_KINDS, world_now_ns(in->base.world), UINT64_MAX};
+    *e = (struct journal_event){r->spec, r->spec.kind == FAULT_KINDS, world_now_ns(in->base.world), UINT64_MAX};
     e->began_ns = e->at_ns;
     e->nemesis = in->base.nemesis;
     e->episode = in->base.episode;
     e->leader = leader;
-    if (moment.name) {
-        snprintf(e->moment, sizeof e->moment, "%s", moment.name);
-        e->moment_node = moment.node;
-        e->waited_ns = e->at_ns - moment.since_ns;
-        e->at_ns = moment.since_ns;
+    e->fault = record;
+    snprintf(e->name, sizeof e->name, "%s", r->name);
+    if (r->moment.name) {
+        snprintf(e->moment, sizeof e->moment, "%s", r->moment.name);
+        e->moment_node = r->moment.node;
+        e->waited_ns = e->at_ns - r->moment.since_ns;
+        e->at_ns = r->moment.since_ns;
     }
     return j->count++;
 }
@@ -148,7 +149,7 @@ static int begin_change(struct injector *in, struct fault_request r, uint32_t *r
     update_partition_sides(in);
     if (!*r.detail) r.detail = change_text(wanted, what);
     *record = add_to_history(in, &r, true);
-    add_to_journal(in, &r.spec, r.moment, NODE_NONE);
+    add_to_journal(in, &r, *record, NODE_NONE);
     membership_begin(in->base.membership, wanted, *record);
     return 0;
 }
@@ -351,7 +352,7 @@ static void track_effects(struct injector *in, const struct fault_request *r, ui
                           struct injected_fault *fault) {
     const struct fault_spec *spec = &r->spec;
     struct world *w = in->base.world;
-    fault->event = add_to_journal(in, spec, r->moment, leader);
+    fault->event = add_to_journal(in, r, fault->record, leader);
     fault->crashed = may_crash(spec) ? spec->nodes : 0;
     fault->kept_down = r->takes_over ? mask_count(fault->crashed) : 0;
     arm_deliveries(in, spec, fault->record);
@@ -447,7 +448,8 @@ static bool transfer_leadership(struct script_cluster *c, uint8_t to, bool is_fa
     struct world *w = c->world;
     uint8_t from = w->ops->leader(w);
     if (!w->ops->transfer || !w->ops->transfer(w, to)) return false;
-    add_to_journal(in, &(struct fault_spec){.kind = FAULT_KINDS, .nodes = 1u << to}, moment, from);
+    add_to_journal(in, &(struct fault_request){{.kind = FAULT_KINDS, .nodes = 1u << to}, "", .moment = moment},
+                   UINT32_MAX, from);
     if (from == to) return true;
 
     world_log(w, NODE_NONE, "asked the leader to transfer its leadership to %s", node_name(to).text);
@@ -484,6 +486,7 @@ void injector_start(struct injector *in, const struct run_options *o, const stru
                             .options = o,
                             .config = &k->world,
                             .target = k->target};
+    if (o->journal) o->journal->world = &k->world;
     in->base.skips_changes = o->leave_out.has || o->without >> FAULT_MEMBERS & 1;
     if (k->world.twins) /* their slots never have a vote */
         history_add_members(h, 0, &(struct members){.voters = mask_of_first(w->activity.twins.first)});

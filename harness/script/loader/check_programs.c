@@ -52,7 +52,7 @@ static const char *find_directory(struct script *s, const char *given) {
 
 /*| @field Scenario.directory string = "." [scenarios/scenario-fields]
  *| The directory in which [check programs](checks.md#a-check-as-a-program) run. A relative path starts at the
- *| scenario's directory. harrow sets this field in shrunk scenarios and regression tests.
+ *| scenario's directory. Inherited checks run in the directory of the scenario that has them.
  *| @example directory = "../checker" */
 void check_programs_locate(struct fields *f) {
     struct script *s = script_of(f->L);

@@ -10,6 +10,10 @@ void checks_open(lua_State *L);
 extern const luaL_Reg params_globals[], target_settings_globals[];
 
 void scenario_read(lua_State *L); /* reads the returned table, which is on top, into s->scenario */
+void extends_apply(lua_State *L); /* lets that table inherit from the scenario that its field `extends` names */
+/* Appends a copy of that scenario to the text of the file at `path`, unless it has one. */
+[[nodiscard]] int extends_bundle(const char *path, struct buffer *text, struct error *e);
+void modules_compile_required(lua_State *L, const char *chunk, struct bytes text); /* as a lua_bundle_compile */
 extern const luaL_Reg drawn_faults_core[], generated_core[], shape_query_core[], streams_core[], target_core[];
 /* Like lua_call, for a function that generates this part of a scenario. It returns a text and the seed's choices, or
  * nothing. Only the text, or nil, stays on the stack. If a stored run has the part, the function is not called. */

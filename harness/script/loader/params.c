@@ -273,6 +273,7 @@ void params_finish(lua_State *L) {
     refuse_unused_set_options(L);
     override_read_mode(s);
     struct scenario *out = &s->scenario;
+    out->calls_between = s->load.betweens_count > 0;
     json_t *all = json_pack("{s:I, s:o, s:I}", "nodes", (json_int_t)(out->world.nodes - out->world.spares), "time",
                             json_number_of(ns_to_seconds(out->time_ns)), "clients", (json_int_t)out->world.clients);
     if (s->workload.rate >= 0) json_object_set_new(all, "rate", json_number_of(s->workload.rate));

@@ -1,6 +1,8 @@
 /* Defines the edits of a plan. Every removal or simplification makes progress, so that shrinking terminates. */
 #include "harness/search/shrink/edits.h"
 
+#include "harness/search/shrink/text.h"
+
 #define PARTS_MAX 64u /* a long list is split into at most this many parts */
 
 enum { REMOVED = UINT8_MAX, FOUNDERS_MIN = 3 /* smaller clusters are special cases */ };
@@ -393,7 +395,8 @@ static uint32_t count_event_edits(const struct plan *p) {
     return p->events_count * (NON_FIELD_EDITS + (uint32_t)fault_fields_count);
 }
 
-/* Lets a fault last to the end, removes one of its nodes, or clears a field that says how strong it is. */
+/* Lets a fault last to the end, removes one of its nodes, or clears a field that says how strong it is. It stays
+ * the same fault: "lost replies" without its loss would be a wrong name. */
 static bool simplify_event(struct plan *p, uint32_t number) {
     struct journal_event *e = &p->events[number % p->events_count], before = *e;
     uint32_t n = number / p->events_count;
@@ -402,7 +405,9 @@ static bool simplify_event(struct plan *p, uint32_t number) {
     if (n < NON_FIELD_EDITS) return e->lasts_ns != before.lasts_ns || event_nodes(e) != event_nodes(&before);
     const struct fault_field *row = &fault_fields[n - NON_FIELD_EDITS];
     fault_field_set(row, &e->spec, 0);
-    return !row->aims && row->unit != FAULT_NODES && fault_field_get(row, &before.spec) != 0;
+    const struct fault_call *call = fault_call_next(&before, nullptr);
+    return !row->aims && row->unit != FAULT_NODES && fault_field_get(row, &before.spec) != 0 &&
+           (!call || fault_call_next(e, nullptr) == call);
 }
 
 static bool round_time(uint64_t *ns, uint64_t precision_ns) {

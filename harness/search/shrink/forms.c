@@ -5,13 +5,25 @@
 
 #include <sys/param.h>
 
-#define ROUNDS 3u
-#define REPEATED_EVENTS_MAX 6u
+constexpr uint32_t FEW_ROUNDS = 3;
+constexpr uint32_t MANY_ROUNDS = 10;
 
-enum change { PACE = 1, BY_ROLE = 2, LOAD = 4, REPEAT = 8 };
+enum change { PACE = 1, BY_ROLE = 2, LOAD = 4, REPEAT = 8, OFTEN = 16, LONGER = 32, SETTINGS = 64 };
 
-/* Each form has one change more than the one before it, as far as the plan allows. */
-static const uint32_t recipes[] = {0, PACE, PACE | BY_ROLE, PACE | BY_ROLE | LOAD, PACE | BY_ROLE | LOAD | REPEAT};
+/* The first forms each have one change more than the one before. The last ones are for bugs that few seeds hit. */
+constexpr uint32_t LOOSE = PACE | BY_ROLE | LOAD;
+static const uint32_t recipes[] = {
+    0,
+    PACE,
+    PACE | BY_ROLE,
+    LOOSE,
+    LOOSE | REPEAT,
+    LOOSE | OFTEN,
+    LOOSE | REPEAT | LONGER,
+    LOOSE | SETTINGS,
+    LOOSE | OFTEN | SETTINGS,
+    PACE | LOAD | OFTEN | LONGER | SETTINGS,
+};
 
 /* A correct system survives these on any node. It need not survive, for example, damaged disks on two nodes. */
 static bool fits_any_node(const struct fault_spec *s) {
@@ -21,10 +33,14 @@ static bool fits_any_node(const struct fault_spec *s) {
            !s->crash.restore && !s->crash.restore_from && !s->disk.sync_lie_ppm && !s->disk.read_rot_ppm;
 }
 
-static bool can_move_faults(const struct plan *p) {
+static bool can_repeat_faults(const struct plan *p) {
     for (const struct journal_event *e = p->events; e < plan_events_end(p); e++)
         if (!fits_any_node(&e->spec)) return false;
-    return p->events_count && !p->world.spares && !p->origin->options.target->services.count;
+    return p->events_count > 0;
+}
+
+static bool can_move_faults(const struct plan *p) {
+    return can_repeat_faults(p) && !p->world.spares && !p->origin->options.target->services.count;
 }
 
 /* Runs the plan, and returns it with the events of that run, which know their leaders. Sets *events to its cost. */
@@ -53,18 +69,42 @@ static uint64_t stretched(uint64_t ns, double factor) {
     return ((uint64_t)((double)ns * factor) / DECISECOND_NS + 1) * DECISECOND_NS;
 }
 
-static void repeat_events(struct plan *p) {
-    uint32_t count = p->events_count;
-    uint64_t period_ns = stretched(p->time_ns, 1.25);
-    p->events = xrealloc(p->events, (size_t)ROUNDS * count * sizeof *p->events);
-    for (uint32_t i = 0; i < ROUNDS * count; i++) {
-        struct journal_event e = p->events[i % count];
-        if (e.lasts_ns == UINT64_MAX) e.lasts_ns = p->time_ns - e.at_ns;
-        e.at_ns += i / count * period_ns;
-        p->events[i] = e;
+/* The user's own check may allow only so much trouble. So it gets no more faults than the original run had. */
+static uint32_t rounds_of(const struct plan *p, uint32_t changes) {
+    uint32_t rounds = !can_repeat_faults(p) ? 1 : changes & OFTEN ? MANY_ROUNDS : changes & REPEAT ? FEW_ROUNDS : 1;
+    if (rounds == 1 || !p->origin->has_own_check) return rounds;
+    return MAX(1, MIN(rounds, (uint32_t)p->origin->history->faults_count / p->events_count));
+}
+
+static void repeat_events(struct plan *p, uint32_t rounds) {
+    uint64_t end_ns = MAX(p->time_ns, p->events[p->events_count - 1].at_ns);
+    for (struct journal_event *e = p->events; e < plan_events_end(p); e++)
+        if (e->lasts_ns == UINT64_MAX) e->lasts_ns = end_ns - e->at_ns;
+    p->rounds = rounds;
+    p->period_ns = stretched(end_ns, 1.25);
+    p->time_ns += (rounds - 1) * p->period_ns;
+}
+
+/* Shrinking has left the faults and the run just long enough. This doubles the time from the first fault on. */
+static void lengthen_faults(struct plan *p) {
+    uint64_t first_ns = p->events_count ? MIN(p->events[0].at_ns, p->time_ns) : 0;
+    for (struct journal_event *e = p->events; e < plan_events_end(p); e++) {
+        e->at_ns += e->at_ns - first_ns;
+        if (e->lasts_ns != UINT64_MAX) e->lasts_ns *= 2;
     }
-    p->events_count = ROUNDS * count;
-    p->time_ns += (ROUNDS - 1) * period_ns;
+    p->time_ns += p->time_ns - first_ns;
+}
+
+/* Shrinking has also reset each setting that its seed could do without, although it may make the bug more likely. */
+static void restore_settings(struct plan *p) {
+    struct world_config shrunk = p->world;
+    p->world = p->origin->scenario->world;
+    p->world.nodes = shrunk.nodes;
+    p->world.spares = shrunk.spares;
+    p->world.twins = shrunk.twins;
+    p->world.regions = shrunk.regions;
+    p->world.clients = shrunk.clients;
+    p->settings = p->origin->scenario->target_settings;
 }
 
 static bool has_times(const struct plan *p) {
@@ -73,7 +113,7 @@ static bool has_times(const struct plan *p) {
 
 static void use_steady_load(struct plan *p) {
     const struct scenario *k = p->origin->scenario;
-    p->has_steady_load = plan_is_standalone(p);
+    p->has_steady_load = true;
     p->has_ops = false;
     p->world.clients = k->world.clients;
     if (k->lists_operations) /* it was shrunk before, and may have a single client */
@@ -89,22 +129,29 @@ static struct form changed_form(const struct plan *shrunk, uint32_t changes) {
     struct form f = {.plan = plan_copy(shrunk)};
     struct plan *p = &f.plan;
     p->world.extra_reads = p->origin->scenario->world.extra_reads; /* last calls show that a fixed system serves */
-    p->uses_roles = changes & BY_ROLE && can_move_faults(p);
+    p->keeps_lengths = p->origin->has_own_check;
+    p->uses_roles = (changes & BY_ROLE || p->origin->has_own_check) && can_move_faults(p);
     if (p->uses_roles) name_change(&f, "roles");
-    if (changes & LOAD && p->has_ops && p->ops_count) {
+    if (changes & SETTINGS && plan_is_standalone(p)) {
+        restore_settings(p);
+        name_change(&f, "the original settings");
+    }
+    if (changes & LOAD && p->has_ops && (p->ops_count || changes & SETTINGS)) {
         use_steady_load(p);
         name_change(&f, "a steady load");
     }
-    if (changes & REPEAT && can_move_faults(p) && p->events_count <= REPEATED_EVENTS_MAX) {
-        repeat_events(p);
-        name_change(&f, "repeated faults");
+    if (changes & LONGER && p->has_timeline && !p->keeps_lengths) {
+        lengthen_faults(p);
+        name_change(&f, p->events_count ? "longer faults" : "a longer run");
+    }
+    if (rounds_of(p, changes) > 1) {
+        repeat_events(p, rounds_of(p, changes));
+        name_change(&f, p->rounds > FEW_ROUNDS ? "often repeated faults" : "repeated faults");
     }
 
     p->varies_pace = changes & PACE && has_times(p);
     f.has_fixed_times = has_times(p) && !p->varies_pace;
     if (p->varies_pace) name_change(&f, "times that vary");
-    if (p->varies_pace && !plan_is_standalone(p)) /* its time is on the pragma line, which cannot vary */
-        p->time_ns = stretched(p->time_ns, PACE_MAX);
     if (!*f.name) name_change(&f, "the shrunk scenario");
     return f;
 }
@@ -139,21 +186,23 @@ static bool is_listed(const struct form *forms, size_t count, const struct plan 
 /* If the scenario has set the limit that was broken, only its own faults are a fair test. For example, it may kill a
  * follower and allow no election. With another seed, the shrunk "kill n2" hits the leader, and fails without a bug. */
 size_t forms_of(const struct plan *shrunk, struct form forms[FORMS_MAX]) {
-    size_t count = 0;
-    if (!shrunk->origin->sets_its_limit) {
-        uint64_t events;
-        struct plan seen = observe(shrunk, &events);
-        for (size_t i = 0; i < sizeof recipes / sizeof *recipes; i++) {
-            struct form f = changed_form(&seen, recipes[i]);
-            f.events = events;
-            if (is_listed(forms, count, &f.plan))
-                plan_free(&f.plan);
-            else
-                forms[count++] = f;
-        }
-        plan_free(&seen);
+    if (shrunk->origin->sets_its_limit) {
+        forms[0] = original_form(shrunk);
+        return 1;
     }
-    forms[count++] = original_form(shrunk);
-    assert(count <= FORMS_MAX);
+
+    static_assert(sizeof recipes / sizeof *recipes <= FORMS_MAX);
+    size_t count = 0;
+    uint64_t events;
+    struct plan seen = observe(shrunk, &events);
+    for (size_t i = 0; i < sizeof recipes / sizeof *recipes; i++) {
+        struct form f = changed_form(&seen, recipes[i]);
+        f.events = events;
+        if (is_listed(forms, count, &f.plan))
+            plan_free(&f.plan);
+        else
+            forms[count++] = f;
+    }
+    plan_free(&seen);
     return count;
 }

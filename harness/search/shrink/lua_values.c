@@ -1,6 +1,22 @@
 /* Writes strings and the values of a history as Lua. */
 #include "harness/search/shrink/lua_values.h"
 
+#include <jansson.h>
+#include <stdlib.h>
+
+void put_short_field(struct buffer *out, const char *format, ...) {
+    va_list args;
+    va_start(args, format);
+    char *field = xvformat(format, args);
+    va_end(args);
+
+    size_t columns = 0;
+    while (columns < out->size && out->data[out->size - 1 - columns] != '\n') columns++;
+    bool fits = columns + strlen(field) + strlen(" ,") <= LINE_COLUMNS;
+    buffer_printf(out, "%s%s,", !columns ? "  " : fits ? " " : "\n  ", field);
+    free(field);
+}
+
 void put_quoted(struct buffer *out, const char *before, struct bytes text, char quote) {
     buffer_printf(out, "%s%c", before, quote);
     for (const uint8_t *c = text.data; c < text.data + text.size; c++) {
@@ -57,6 +73,20 @@ static const char *put_json(struct buffer *out, const char *at) {
     return at + 1;
 }
 
+bool is_compact_json(const char *text) {
+    json_t *value = json_loads(text, JSON_DECODE_ANY, nullptr);
+    char *compact = value ? json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY | JSON_REAL_PRECISION(15)) : nullptr;
+    bool is_same = compact && strcmp(compact, text) == 0 && !strstr(text, "\\u");
+    free(compact);
+    json_decref(value);
+    return is_same;
+}
+
+void put_compact_json(struct buffer *out, const char *before, const char *json) {
+    buffer_printf(out, "%s", before);
+    put_json(out, json);
+}
+
 void put_value(struct buffer *out, const char *before, const struct history *h, struct value v, struct map64 *numbers) {
     if (v.kind == VALUE_INT && numbers) {
         uint64_t *number = map64_put(numbers, (uint64_t)v.integer, nullptr);
@@ -66,10 +96,7 @@ void put_value(struct buffer *out, const char *before, const struct history *h, 
     if (v.kind == VALUE_NIL) buffer_printf(out, "%snil", before);
     if (v.kind == VALUE_INT) buffer_printf(out, "%s%ld", before, v.integer);
     if (v.kind == VALUE_STRING) put_string(out, before, history_text_bytes(h, v.string));
-    if (v.kind == VALUE_JSON) {
-        buffer_printf(out, "%s", before);
-        put_json(out, history_text(h, v.string));
-    }
+    if (v.kind == VALUE_JSON) put_compact_json(out, before, history_text(h, v.string));
     if (v.kind != VALUE_LIST) return;
     bool has_only_nil = v.size > 0; /* without a mark, that would be the object { n = 2 } */
     for (uint32_t i = 0; i < v.size; i++) has_only_nil &= h->pool[v.first + i].kind == VALUE_NIL;
@@ -78,5 +105,3 @@ void put_value(struct buffer *out, const char *before, const struct history *h, 
     if (v.size && h->pool[v.first + v.size - 1].kind == VALUE_NIL) buffer_printf(out, ", n = %u", v.size);
     buffer_printf(out, " }");
 }
-
-/* Returns the name of an operation in a scenario, which may differ from the name that the history records. */

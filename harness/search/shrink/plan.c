@@ -1,5 +1,5 @@
 /* Records a plan: the faults and operations of a run, as lists that can be edited and run again. */
-#include "harness/search/internal.h"
+#include "harness/search/shrink/text.h"
 
 #include <sys/param.h>
 
@@ -35,6 +35,7 @@ static void copy_needed_sets(struct plan_origin *origin) {
     origin->sets = xcalloc(o->sets_count + 1, sizeof *o->sets);
     for (size_t i = 0; i < o->sets_count; i++) {
         if (script_uses_up(origin->script, o->sets[i].key)) continue;
+        if (strcmp(o->sets[i].key, "time") == 0 && !script_has_parameter(origin->script, "time")) continue;
         size_t at = strcmp(o->sets[i].key, "known_bugs") == 0 ? 0 : origin->sets_count;
         origin->has_known_bugs |= strcmp(o->sets[i].key, "known_bugs") == 0;
         origin->sets[origin->sets_count++] = origin->sets[at];
@@ -83,10 +84,10 @@ int plan_record(const struct run_options *o, struct plan_origin *origin, struct 
     const struct check_result *check = run_deciding_check(&result);
     origin->scenario = script_scenario(origin->script);
     origin->history = runner_history(origin->runner);
-    origin->text = script_drawn_text(origin->script, o->scenario_text);
-    if (!origin->text) origin->text = xformat("%.*s", (int)o->scenario_text.size, o->scenario_text.data);
+    origin->source = plan_source_new(origin);
     origin->has_other_causes = result.follows_cause || run_has_stopped_check(&result);
-    origin->sets_its_limit = depends_on_timing(check) || check_has(check, TRAIT_OF_NEMESES);
+    origin->has_own_check = check->is_custom;
+    origin->sets_its_limit = !check->is_custom && (depends_on_timing(check) || check_has(check, TRAIT_OF_NEMESES));
     origin->broke_invariant = check_has(check, TRAIT_ENDS_RUN);
     origin->liveness = depends_on_timing(check) || check_has(check, TRAIT_HAS_WAIT);
     origin->check = xstrdup(check->name);
@@ -116,7 +117,7 @@ int plan_record(const struct run_options *o, struct plan_origin *origin, struct 
 void plan_origin_free(struct plan_origin *origin) {
     script_free(origin->script);
     runner_free(origin->runner);
-    free(origin->text);
+    plan_source_free(origin->source);
     free(origin->check);
     free(origin->why);
     free(origin->sets);

@@ -1,167 +1,13 @@
-/* Writes a plan as a scenario file. If the plan needs Lua code of the original scenario, the file contains that
- * scenario and replaces some of its fields. */
-#include "harness/search/internal.h"
+/* Writes a plan as a scenario file with one table. source.c says where that gets the Lua code of the original. */
+#include "harness/search/shrink/text.h"
 
 #include <unistd.h>
 
 #include "harness/search/shrink/lua_values.h"
 
-#include "base/lua/bundle.h"
 #include "base/paths.h"
 
-#define ORIGINAL_BEGIN "local scenario = (function()\n"
-#define ORIGINAL_END "end)()\n\n"
-#define CHANGES_BEGIN "local changes = {"
-#define OPERATIONS_BEGIN "  operations = {"
-#define PACED_NS_MAX (600 * NS_PER_S) /* a longer delay stands for "never", and may be at the limit of its field */
-
-/* The arguments of a task are JSON, which is easier to read in single quotes. */
-static void put_text_field(struct buffer *out, const char *text) {
-    put_quoted(out, "", bytes_str(text), strchr(text, '"') ? '\'' : '"');
-}
-
-static void put_time(struct buffer *out, const struct plan *p, const char *before, uint64_t ns) {
-    buffer_seconds(out, before, ns);
-    if (p->varies_pace && ns) buffer_printf(out, " * pace");
-}
-
-/* The name of a service stands for all its nodes. Other nodes and the endpoints of clients have only numbers. */
-static void put_nodes(struct buffer *out, const struct services *all, const char *before, uint32_t mask) {
-    buffer_printf(out, "%s{", before);
-    while (mask) {
-        uint32_t node = (uint32_t)__builtin_ctz(mask);
-        const struct service *s = service_of_node(all, node);
-        bool is_whole = s && !(s->nodes & ~mask);
-        if (s)
-            put_string(out, " ", bytes_str(is_whole ? s->name : services_node_name(all, node).text));
-        else
-            buffer_printf(out, " %u", node + 1);
-        mask &= ~(is_whole ? s->nodes : 1u << node);
-        buffer_printf(out, mask ? "," : " ");
-    }
-    buffer_printf(out, "}");
-}
-
-static bool links_match(const uint32_t *links, uint32_t from, uint32_t to, bool both_ways) {
-    for (uint32_t i = 0; i < ENDPOINTS_MAX; i++)
-        if (links[i] != (((from >> i & 1 ? to : 0) | (both_ways && to >> i & 1 ? from : 0)) & ~(1u << i))) return false;
-    return true;
-}
-
-static void put_named_links(struct buffer *out, const struct services *services, const uint32_t *links,
-                            uint32_t senders) {
-    buffer_printf(out, ", links = {");
-    EACH_PLACE(sender, senders) {
-        if (service_of_node(services, sender))
-            put_string(out, " [", bytes_str(services_node_name(services, sender).text));
-        else
-            buffer_printf(out, " [%u", sender + 1);
-        put_nodes(out, services, "] = ", links[sender]);
-        buffer_printf(out, senders >> sender > 1 ? "," : " }");
-    }
-}
-
-/* Returns the selector for these nodes of an event, or NULL if the plan has none for them. */
-static const char *role_of(const struct plan *p, const struct journal_event *e, uint32_t mask) {
-    uint32_t all = first_nodes(p->world.nodes), there = e->moment[0] ? 1u << e->moment_node : 0;
-    if (!p->uses_roles || mask & ~all) return nullptr;
-    if (mask == all) return "all";
-    if (there)
-        return mask == there ? "there" : mask == (all & ~there) ? "others" : mask_count(mask) == 1 ? "peer" : nullptr;
-    if (e->leader == NODE_NONE) return nullptr;
-    uint32_t leader = 1u << e->leader;
-    return mask == leader            ? "leader"
-           : mask == (all & ~leader) ? "followers"
-           : mask_count(mask) == 1   ? "follower"
-                                     : nullptr;
-}
-
-/* Writes the two ends of a link fault as roles, if both have one. A random follower and the rest of the cluster are
- * "follower" and "all", since no node has a link to itself. */
-static bool put_roles(struct buffer *out, const struct plan *p, const struct journal_event *e, uint32_t from,
-                      uint32_t to, bool both_ways) {
-    const char *sender = role_of(p, e, from), *receiver = role_of(p, e, to);
-    bool is_split = (from ^ to) == first_nodes(p->world.nodes);
-    if (is_split && sender && !receiver) receiver = "all";
-    if (is_split && receiver && !sender) sender = "all";
-    if (!sender || !receiver || strcmp(sender, receiver) == 0) return false;
-    buffer_printf(out, both_ways ? ", between = { \"%s\", \"%s\" }" : ", from = \"%s\", to = \"%s\"", sender, receiver);
-    return true;
-}
-
-static void put_links(struct buffer *out, const struct plan *p, const struct services *services,
-                      const struct journal_event *e) {
-    const uint32_t *links = e->spec.links;
-    uint32_t from = 0, to = 0, all = first_nodes(p->world.nodes);
-    for (uint32_t i = 0; i < ENDPOINTS_MAX; i++) {
-        from |= (uint32_t)(links[i] != 0) << i;
-        to |= links[i];
-    }
-    uint32_t side = from ? links[__builtin_ctz(from)] : 0;
-    if (links_match(links, all, all, false)) return;
-    if (links_match(links, from & ~side, side, true)) {
-        if (put_roles(out, p, e, from & ~side, side, true)) return;
-        put_nodes(out, services, ", between = { ", from & ~side);
-        put_nodes(out, services, ", ", side);
-        buffer_printf(out, " }");
-    } else if (links_match(links, from, to, false)) {
-        if (put_roles(out, p, e, from, to, false)) return;
-        put_nodes(out, services, ", from = ", from);
-        put_nodes(out, services, ", to = ", to);
-    } else if (services->count) {
-        put_named_links(out, services, links, from);
-    } else {
-        for (uint32_t i = 0; from >> i; i++) put_nodes(out, nullptr, i ? ", " : ", links = { ", links[i]);
-        buffer_printf(out, " }");
-    }
-}
-
-static void put_field(struct buffer *out, const struct plan *p, const struct fault_field *row,
-                      const struct fault_spec *spec) {
-    int64_t value = fault_field_get(row, spec);
-    if (value == 0) return;
-    buffer_printf(out, ", %s = ", row->name);
-    switch (row->unit) {
-    case FAULT_SWITCH:
-    case FAULT_MOMENT: buffer_printf(out, "true"); break;
-    case FAULT_SHARE: buffer_seconds(out, "", (uint64_t)value * (NS_PER_S / PPM)); break;
-    case FAULT_SECONDS:
-        if ((uint64_t)value <= PACED_NS_MAX)
-            put_time(out, p, "", (uint64_t)value);
-        else
-            buffer_seconds(out, "", (uint64_t)value);
-        break;
-    case FAULT_OFFSET: buffer_seconds(out, value < 0 ? "-" : "", (uint64_t)labs(value)); break;
-    case FAULT_NODES: put_nodes(out, nullptr, "", (uint32_t)value); break;
-    case FAULT_TEXT: put_text_field(out, (const char *)spec + row->offset); break;
-    default: buffer_printf(out, "%ld", value);
-    }
-}
-
-static void put_event(struct buffer *out, const struct plan *p, const struct journal_event *e) {
-    const struct services *services = &p->origin->options.target->services;
-    buffer_printf(out, "    { \"%s\"", e->transfer ? "transfer" : fault_kinds[e->spec.kind].name);
-    put_time(out, p, ", at = ", e->at_ns);
-    if (e->moment[0]) {
-        put_string(out, ", when = ", bytes_str(e->moment));
-        if (services->count)
-            put_nodes(out, services, ", on = ", 1u << e->moment_node);
-        else if (!p->uses_roles)
-            buffer_printf(out, ", on = %u", e->moment_node + 1u);
-    }
-    if (e->lasts_ns != UINT64_MAX) put_time(out, p, ", lasts = ", e->lasts_ns);
-    EACH_FAULT_FIELD(row) put_field(out, p, row, &e->spec);
-    if (e->transfer)
-        buffer_printf(out, ", to = %d", __builtin_ctz(e->spec.nodes) + 1);
-    else if (e->spec.kind == FAULT_LINK)
-        put_links(out, p, services, e);
-    else if (role_of(p, e, e->spec.nodes))
-        buffer_printf(out, ", nodes = \"%s\"", role_of(p, e, e->spec.nodes));
-    else if (e->spec.kind != FAULT_MEMBERS)
-        put_nodes(out, services, ", nodes = ", e->spec.nodes);
-    buffer_printf(out, " },\n");
-}
-
+/* Returns the name of an operation in a scenario, which may differ from the name that the history records. */
 static const char *operation_name(const struct plan *p, uint32_t op) {
     uint16_t recorded = p->origin->history->f[op];
     for (uint16_t f = 0; f < OP_CUSTOM; f++)
@@ -173,7 +19,7 @@ static const char *operation_name(const struct plan *p, uint32_t op) {
 static void put_ops(struct buffer *out, const struct plan *p) {
     const struct history *h = p->origin->history;
     struct map64 numbers = {};
-    buffer_printf(out, OPERATIONS_BEGIN "%s", p->ops_count ? "\n" : "");
+    buffer_printf(out, "  operations = {%s", p->ops_count ? "\n" : "");
     for (const struct plan_op *op = p->ops; op < plan_ops_end(p); op++) {
         put_time(out, p, "    { at = ", op->at_ns);
         buffer_printf(out, ", client = %u", op->client + 1);
@@ -330,39 +176,23 @@ bool plan_is_standalone(const struct plan *p) {
            (!c || c->kind == CHECK_NAMED || c->kind == CHECK_LINEARIZABLE);
 }
 
-/* Returns the scenario to embed. If the original file is itself the output of plan_write, and this plan replaces all
- * its changes, returns only the scenario embedded in that file. So a file does not grow each time it is shrunk. */
-static struct bytes scenario_to_embed(const struct plan *p) {
-    const char *text = p->origin->text, *begin = strstr(text, ORIGINAL_BEGIN), *end = nullptr;
-    for (const char *at = begin; at && (at = strstr(at + 1, ORIGINAL_END CHANGES_BEGIN));) end = at;
-    if (!end || !p->has_timeline || (!p->has_ops && strstr(end, OPERATIONS_BEGIN))) return bytes_str(text);
-    begin += strlen(ORIGINAL_BEGIN);
-    return bytes_of(begin, (size_t)(end - begin));
-}
-
-static void embed_scenario(struct buffer *out, struct bytes text) {
-    (void)lua_source(&text, nullptr);
-    buffer_printf(out, ORIGINAL_BEGIN);
-    put_without_pragmas(out, text);
-    buffer_printf(out, ORIGINAL_END);
-}
-
 static struct run_options run_options_for(const struct plan *p, bool standalone) {
     struct run_options o = p->origin->options;
     o.generated = nullptr;                  /* the plan's text has it */
     o.revealed = (struct revealed_needs){}; /* and this, too */
     o.seed = p->seed;
-    o.time_ns = standalone ? 0 : p->time_ns;
+    o.time_ns = 0;
     o.sets = p->origin->sets;
     o.sets_count = standalone ? p->origin->has_known_bugs : p->origin->sets_count;
     if (p->has_timeline) o.without = 0;
     return o;
 }
 
-/* Writes a field that is true by default unless the operations are listed. An embedded scenario may have set it. */
+/* Writes a field that is true by default unless the operations are listed. The original scenario may have set it. */
 static void put_switch(struct buffer *out, const struct plan *p, enum setting_id id, bool value) {
-    if (value == p->has_ops || (!plan_is_standalone(p) && p->origin->scenario->settings[id]))
-        buffer_printf(out, "  %s = %s,\n", script_settings[id].name, value ? "true" : "false");
+    const struct scenario *k = p->origin->scenario;
+    if (value == p->has_ops || (!plan_is_standalone(p) && (k->settings[id] || k->lists_operations)))
+        put_short_field(out, "%s = %s", script_settings[id].name, value ? "true" : "false");
 }
 
 /* Scrapes are events of a run, so a failure may not repeat without them. */
@@ -373,16 +203,16 @@ static void put_metrics(struct buffer *out, const struct metrics_request *m) {
     buffer_printf(out, " },\n");
 }
 
-/* An embedded scenario may be a regression test itself, whose rate says nothing about this file. */
-static void put_regression(struct buffer *out, const struct plan *p) {
-    const struct regression *r = p->regression;
-    if (!r && !plan_is_standalone(p) && p->origin->scenario->regression.cause)
-        buffer_printf(out, "  regression = false,\n");
-    if (!r) return;
-    put_string(out, "  regression = {\n    cause = ", bytes_str(r->cause));
-    put_string(out, ",\n    check = ", bytes_str(r->check));
-    if (r->tried) buffer_printf(out, ", failed = %u, tried = %u", r->failed, r->tried);
-    buffer_printf(out, ", seeds = %u%s,\n  },\n", r->seeds, r->is_weak ? ", weak = true, inconclusive = true" : "");
+static void put_regression(struct buffer *out, const struct regression *r) {
+    struct buffer cause = {}, rest = {};
+    put_string(&cause, "cause = ", bytes_str(r->cause));
+    put_string(&rest, "check = ", bytes_str(r->check));
+    if (r->tried) buffer_printf(&rest, ", failed = %u, tried = %u", r->failed, r->tried);
+    buffer_printf(&rest, ", seeds = %u%s", r->seeds, r->is_weak ? ", weak = true, inconclusive = true" : "");
+    bool fits = cause.size + rest.size + strlen("  regression = { ,  },") <= LINE_COLUMNS;
+    buffer_printf(out, "  regression = { %s,%s%s },\n", buffer_text(&cause), fits ? " " : "\n    ", buffer_text(&rest));
+    buffer_free(&cause);
+    buffer_free(&rest);
 }
 
 /* Appends a part of a target's spec. If that is the path of a file, it is made relative to the test's directory. A file
@@ -420,21 +250,6 @@ static char *pinned_target(const struct plan *p) {
     return xstrdup(given); /* a pragma cannot quote */
 }
 
-/* The new file is not in the directory of the original scenario. A regression test moves with its project, so it gets a
- * relative path. */
-static void put_check_directory(struct buffer *out, const struct plan *p) {
-    const char *directory = p->origin->scenario->check_directory;
-    if (!directory) return;
-    char *base = p->test_path ? absolute_folder_of(p->test_path) : nullptr, *inside = xformat("%s/.", directory);
-    char *path = base ? relative_path(base, inside) : xstrdup(inside);
-    size_t size = strlen(path);
-    put_string(out, "  directory = ", bytes_of(path, size > strlen("/.") ? size - strlen("/.") : size));
-    buffer_printf(out, ",\n");
-    free(path);
-    free(inside);
-    free(base);
-}
-
 static void put_pragma(struct buffer *out, const struct plan *p, struct run_options o) {
     char *target = pinned_target(p);
     o.target = target_named(target);
@@ -442,54 +257,68 @@ static void put_pragma(struct buffer *out, const struct plan *p, struct run_opti
     free(target);
 }
 
+static void put_time_field(struct buffer *out, const struct plan *p, const char *before, uint64_t ns) {
+    struct buffer field = {};
+    if (p)
+        put_time(&field, p, before, ns);
+    else
+        buffer_seconds(&field, before, ns);
+    put_short_field(out, "%s", buffer_text(&field));
+    buffer_free(&field);
+}
+
+/* Writes the numbers and switches. What the original scenario would derive from its nemeses must be explicit. */
+static void put_short_fields(struct buffer *out, const struct plan *p, bool standalone) {
+    const struct scenario *k = p->origin->scenario;
+    if (standalone) put_short_field(out, "nodes = %u", plan_founders(p));
+    if (p->world.spares || (!standalone && k->needs & (NEEDS_MEMBERS | NEEDS_TWINS)))
+        put_short_field(out, "%s = %u", p->world.twins ? "twins" : "spares", p->world.spares);
+    if (standalone) put_short_field(out, "clients = %u", p->world.clients);
+    put_time_field(out, p, "time = ", p->time_ns);
+    if (standalone || k->drawn_faults) put_time_field(out, nullptr, "settle = ", k->settle_ns);
+    put_short_field(out, "min_ops = 1");
+    if (p->world.stable) put_short_field(out, "stable = true");
+
+    if (!standalone && k->needs & NEEDS_DISKS && !p->origin->options.target->runs_in_process)
+        put_short_field(out, "disk_faults = true");
+    if (!standalone && k->needs & NEEDS_NAMES) put_short_field(out, "name_faults = true");
+    put_switch(out, p, SETTING_EXTRA_READS, p->world.extra_reads);
+    put_switch(out, p, SETTING_PRECONNECT, p->world.preconnect);
+    if (standalone && p->world.early_faults) put_short_field(out, "wait_for_ready = false");
+    if (standalone && k->early_stop) put_short_field(out, "early_stop = true");
+}
+
+static void put_cluster_and_workload(struct buffer *out, const struct plan *p) {
+    put_settings(out, "cluster", &p->world);
+    put_settings(out, "client", &p->world);
+    put_settings(out, "network", &p->world);
+    put_metrics(out, &p->world.metrics);
+    put_workload(out, p);
+    if (!p->has_ops) put_surges(out, &p->origin->scenario->surges); /* listed operations have their times */
+    if (failed_scenario_check(p->origin)) put_check(out, failed_scenario_check(p->origin));
+}
+
 struct run_options plan_write(const struct plan *p, struct buffer *out) {
     bool standalone = plan_is_standalone(p);
     struct run_options o = run_options_for(p, standalone);
-    const char *slots = p->world.twins ? "twins" : "spares";
+    struct plan_parts parts = {};
+    if (p->varies_pace)
+        buffer_printf(&parts.locals, "local pace = between(%.1f, %.1f)\n", p->keeps_lengths ? 1 : PACE_MIN, PACE_MAX);
+    if (p->regression) put_regression(&parts.first, p->regression);
+    put_short_fields(&parts.short_fields, p, standalone);
+    if (p->settings.count || (p->settings.given && !standalone)) put_target_settings(&parts.tables, &p->settings);
+    if (standalone) put_cluster_and_workload(&parts.tables, p);
+    if (p->has_ops) put_ops(&parts.lists, p);
+    if (p->has_timeline) put_timeline(&parts.lists, p);
+    if (!standalone) plan_source_add(p, &parts);
+
     put_pragma(out, p, o);
-    if (p->varies_pace) buffer_printf(out, "local pace = between(%g, %g)\n", PACE_MIN, PACE_MAX);
-    if (standalone) {
-        buffer_printf(out, "return {\n");
-        put_regression(out, p);
-        buffer_printf(out, "  nodes = %u", plan_founders(p));
-        if (p->world.spares) buffer_printf(out, ", %s = %u", slots, p->world.spares);
-        buffer_printf(out, ", clients = %u", p->world.clients);
-        put_time(out, p, ", time = ", p->time_ns);
-        buffer_seconds(out, ", settle = ", p->origin->scenario->settle_ns);
-    } else {
-        embed_scenario(out, scenario_to_embed(p));
-    }
-    buffer_printf(out, "%s min_ops = 1%s,\n", standalone ? "," : CHANGES_BEGIN "\n ",
-                  p->world.stable ? ", stable = true" : "");
-    if (!standalone) put_regression(out, p);
-    if (!standalone) put_check_directory(out, p);
-    if (!standalone)
-        buffer_printf(out, "  %s = %u,\n", slots, p->world.spares); /* the default depends on the nemeses */
-    if (!standalone && p->origin->scenario->needs & NEEDS_DISKS && !o.target->runs_in_process)
-        buffer_printf(out, "  disk_faults = true,\n");
-    if (!standalone && p->origin->scenario->needs & NEEDS_NAMES) buffer_printf(out, "  name_faults = true,\n");
-    put_switch(out, p, SETTING_EXTRA_READS, p->world.extra_reads);
-    put_switch(out, p, SETTING_PRECONNECT, p->world.preconnect);
-    if (p->settings.count || (p->settings.given && !standalone)) put_target_settings(out, &p->settings);
-    if (standalone) {
-        if (p->world.early_faults) buffer_printf(out, "  wait_for_ready = false,\n");
-        if (p->origin->scenario->early_stop) buffer_printf(out, "  early_stop = true,\n");
-        put_settings(out, "cluster", &p->world);
-        put_settings(out, "client", &p->world);
-        put_settings(out, "network", &p->world);
-        put_metrics(out, &p->world.metrics);
-        put_workload(out, p);
-        if (!p->has_ops) put_surges(out, &p->origin->scenario->surges); /* listed operations have their times */
-        if (failed_scenario_check(p->origin)) put_check(out, failed_scenario_check(p->origin));
-    }
-    if (p->has_ops) put_ops(out, p);
-    if (p->has_timeline) buffer_printf(out, "  nemesis = %s", p->events_count ? "timeline {\n" : "{},\n");
-    for (uint32_t i = 0; i < p->events_count; i++) put_event(out, p, &p->events[i]);
-    buffer_printf(out, "%s}\n", p->events_count ? "  },\n" : "");
-    if (!standalone && p->regression && p->origin->scenario->expectations_count)
-        buffer_printf(out, "scenario.expect = nil -- or the failure would count as a success\n");
-    if (!standalone)
-        buffer_printf(out, "for field, value in pairs(changes) do scenario[field] = value end\nreturn scenario\n");
+    buffer_printf(out, "%s%sreturn {\n%s%s\n%s%s}\n%s", buffer_text(&parts.code), buffer_text(&parts.locals),
+                  buffer_text(&parts.first), buffer_text(&parts.short_fields), buffer_text(&parts.tables),
+                  buffer_text(&parts.lists), buffer_text(&parts.copy));
+    struct buffer *all[] = {&parts.code,   &parts.locals, &parts.first, &parts.short_fields,
+                            &parts.tables, &parts.lists,  &parts.copy};
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++) buffer_free(all[i]);
     o.scenario_text = bytes_of(out->data, out->size);
     return o;
 }

@@ -13,6 +13,8 @@
 #include <sys/param.h>
 
 #include "base/clock.h"
+#include "base/lua/bundle.h"
+#include "base/lua/text.h"
 #include "checkers/work_clock.h"
 #include "reports/reports.h"
 
@@ -29,6 +31,10 @@
  * form with undecided runs will not be valid after the fix. */
 #define FIXED_TIMES_WEIGHT 0.25
 #define UNDECIDED_WEIGHT 0.1
+/* People read a test in code review. So a long form wins only if the short ones almost never fail. */
+#define LONG_WEIGHT 0.01
+#define SHORT_LINES_MAX 25u
+#define TEST_LINES 4u /* its heading and the field `regression`, which a trial lacks */
 
 struct effort {
     uint64_t runs, cost;
@@ -48,7 +54,7 @@ struct trial { /* a form on one range of seeds */
     uint64_t started, due;             /* seeds: before this round, and in it */
     uint64_t tried, failed, undecided, cost;
     double cost_after_fix; /* estimates that of the same runs if no failure ends them early */
-    bool is_out;
+    bool is_long, is_out;
 };
 
 struct contest {
@@ -83,6 +89,8 @@ static struct trial trial_new(const struct form *form, uint64_t first_seed) {
     t.options = plan_write(&form->plan, &t.text);
     t.options.cause = form->plan.origin->cause;
     t.options.report = false;
+    struct bytes own = lua_bundle_own(t.options.scenario_text);
+    t.is_long = lua_text_line(own, own.size) - 1 + TEST_LINES > SHORT_LINES_MAX;
     return t;
 }
 
@@ -176,6 +184,7 @@ static struct effort effort_left(const struct contest *c, uint64_t thirds) {
 static double score(const struct trial *t, double doubts) {
     double failed = (double)t->failed + doubts * sqrt((double)t->failed + 1);
     double weight = (t->form->has_fixed_times ? FIXED_TIMES_WEIGHT : 1) * (t->undecided ? UNDECIDED_WEIGHT : 1);
+    if (t->is_long) weight *= LONG_WEIGHT;
     return t->tried ? weight * MIN(failed, (double)t->tried) / t->cost_after_fix : 0;
 }
 
@@ -215,11 +224,14 @@ static struct trial *race(struct contest *c) {
         run_round(c);
         const struct trial *leader = leader_of(c);
         size_t rivals = 0;
+        bool may_get_shorter = false;
         for (struct trial *t = c->trials; t < c->trials + c->count; t++) {
             t->is_out |= t != leader && t->tried && score(t, 2) < score(leader, -1);
             rivals += t != leader && !t->is_out;
+            may_get_shorter |= leader->is_long && !t->is_long && !t->is_out;
         }
-        if (c->stopped_early || leader->failed >= (rivals ? c->budget.failures_to_win : 1)) break;
+        bool has_won = leader->failed >= (rivals ? c->budget.failures_to_win : 1) && !may_get_shorter;
+        if (c->stopped_early || has_won) break;
     }
     return leader_of(c);
 }
@@ -260,8 +272,8 @@ static json_t *trials_json(const struct trial *trials, size_t count) {
 static void write_text(struct plan p, const char *path, struct regression_test *out) {
     const struct plan_origin *origin = p.origin;
     const char *mutant = origin->options.mutant;
-    buffer_printf(&out->text, "-- A regression test. harrow found this failure%s%s:\n-- %.*s\n",
-                  *mutant ? " with the mutant " : "", mutant, (int)strcspn(origin->why, "\r\n"), origin->why);
+    buffer_printf(&out->text, TEST_HEADING "%s%s:\n-- %.*s\n", *mutant ? " with the mutant " : "", mutant,
+                  (int)strcspn(origin->why, "\r\n"), origin->why);
     if (out->facts.is_weak)
         buffer_printf(&out->text,
                       "-- This test is weak: after any change, it may pass although the bug is still there.\n");

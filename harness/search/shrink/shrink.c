@@ -420,7 +420,7 @@ static void describe_best(const struct search *s, struct shrunk *out) {
     out->is_unchanged = !s->has_kept;
     out->tried_only_likely = tries_only_likely(s);
     snprintf(out->undecided, sizeof out->undecided, "%s", s->result.unknown_checks ? s->result.undecided : "");
-    buffer_printf(&out->text, "-- Found by harrow%s%s:\n-- %.*s\n", *o->mutant ? " with the mutant " : "", o->mutant,
+    buffer_printf(&out->text, SHRUNK_HEADING "%s%s:\n-- %.*s\n", *o->mutant ? " with the mutant " : "", o->mutant,
                   (int)strcspn(s->result.why, "\r\n"), s->result.why);
     if (s->stopped_early) buffer_printf(&out->text, "-- Shrinking stopped early, so a smaller run may fail, too.\n");
     out->options = plan_write(p, &out->text);

@@ -86,7 +86,7 @@ expect_refused "listed arguments must be short, too" 'long.lua:.*arguments\[2\] 
 scenario 'every { fault = upkeep("split", 1), after = 0.5, min = 0.05, max = 0.05, duration = 0.05 }'
 shrink_into small.lua hunt s.lua --target ./store.lua --seeds 1..1 -j 1 --no-report
 expect_same "the seed chooses arguments, and shrinking keeps the one that matters" \
-    "$(grep -o "arguments = '[^']*'" small.lua)" "arguments = '{\"at\":\"k3\"}'"
+    "$(sed -n 's/^    { upkeep("split", [0-9]*, \(.*\)), at = .*/\1/p' small.lua)" '{ ["at"] = "k3" }'
 run run small.lua --no-report
 expect_status "the shrunk scenario fails again" 1
 run replay last

@@ -61,11 +61,11 @@ END
 shrink_into small.lua hunt --target ./store.lua --set faults=none --seeds 1..20 -j 1 --no-report --no-coverage
 expect_status "a hunt finds the bug" 1
 expect_same "the shrunk scenario has only the split that exposes it" \
-    "$(grep -o "arguments = '[^']*'" small.lua)" "arguments = '{\"at\":\"k0\"}'"
+    "$(sed -n 's/^    { upkeep("split", [0-9]*, \(.*\)), at = .*/\1/p' small.lua)" '{ ["at"] = "k0" }'
 run run small.lua --no-report
 expect_status "it fails again" 1
 run shrink last --write test.lua --runs 6 --no-report
-expect_says "a regression test has the arguments" "$(cat test.lua)" '"at":"k0"'
+expect_says "a regression test has the arguments" "$(cat test.lua)" '\["at"\] = "k0"'
 run run small.lua --target ./store.lua:bug=false --no-report
 expect_status "and passes without the bug" 0
 finish

@@ -45,12 +45,13 @@ LUA
 run run own.lua --seed 1 --no-report
 run shrink last --runs 6 --no-report
 shrink_into twice.lua shrink last --runs 60 --no-report
-expect "a file that is shrunk again contains the original only once" [ "$(grep -c '^local scenario' twice.lua)" = 1 ]
+expect "a file that is shrunk again contains the original only once" [ "$(grep -c 'no faults' twice.lua)" = 1 ]
+expect "and still extends the user's file" grep -q '^  extends = "own.lua",$' twice.lua
 
 sed 's/every.*/timeline { { "link", at = 1, corrupt = 0.5, corrupt_regardless = true } },/' own.lua >bits.lua
 run run bits.lua --seed 1 --no-report
 shrink_into kept.lua shrink last --runs 6 --no-report
-expect_says "a shrunk fault keeps corrupt_regardless" "$(sed -n '/^local changes/,$p' kept.lua)" regardless
+expect_says "a shrunk fault keeps corrupt_regardless" "$(grep -v '^--' kept.lua)" 'checksums = "repaired"'
 
 cat >many.lua <<'LUA'
 return {

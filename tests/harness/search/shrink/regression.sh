@@ -75,7 +75,7 @@ run_test one.lua --mutant raft/no-append-fsync
 expect_json "another cause is listed apart, and fails the test" 1 '.scenarios[0].regression | .failed_now == 0 and
     (.other_causes | keys) == ["invariants/violated: durable before acknowledged"]'
 
-# The scenario's own check fails with one seed in 4,999. It would also fail for other faults, so these are not tried.
+# The scenario's own check fails with one seed in 4,999, and needs no fault.
 cat >rare.lua <<'LUA'
 local limit, turns = param("limit", 1), {}
 for i = 1, 4999 do turns[i] = i end
@@ -87,7 +87,7 @@ LUA
 run run rare.lua --seed 1 --no-report
 run shrink last --runs 30 --write weak.lua --no-report --json
 expect_json "if no form repeats, the test keeps one seed" 0 \
-    '.test | .weak and .seeds == 1 and [.forms[].form] == ["the original scenario"]'
+    '.test | .weak and .seeds == 1 and [.forms[].form] == ["the shrunk scenario"]'
 expect_says "the file says that it is weak" "$(cat weak.lua)" '^-- This test is weak'
 run run weak.lua --no-report --json
 expect_json "and so does a run" 1 'any(.notes[]; .id == "scenario/weak-test")'
