@@ -43,7 +43,7 @@ local function groups_of(result)
       local prefix = group.check .. ": "
       group.outcome = key
       group.title = group.title or group.name:sub(1, #prefix) == prefix and text.capital(group.name:sub(#prefix + 1))
-        or key == "failed" and "Not completed" or key == "undecided" and "Undecided" or "Not exercised"
+        or key == "failed" and "Error" or key == "undecided" and "Undecided" or "Not exercised"
       return group
     end)
   end
@@ -54,14 +54,17 @@ local function groups_of(result)
   }
 end
 
--- A seed may also be unknown for a reason that no check of its run gives, such as a failed start.
+-- A seed may also be unknown for a reason that no check of its run gives, such as a failed start. An error in the
+-- scenario or in harrow is a cause without an id.
 local function check_row(name, counts, groups)
   local row = { name = name, causes = list.filter(groups, function(group) return group.check == name end) }
   row.parts = list.map(OUTCOMES, function(outcome)
     local in_groups = list.sum(list.map(row.causes, function(g) return g.outcome == outcome.key and g.count end))
     local count = (counts[outcome.key] or 0) > 0 and counts[outcome.key] or in_groups
+    local is_error = outcome.key == "failed" and row.causes[1] and not list.pluck(row.causes, "id")[1]
+      and row.causes[1].outcome == "failed"
     return count > 0 and { count = count, key = outcome.key, verdict = outcome.verdict,
-      text = text.count(count) .. " " .. outcome.words }
+      text = text.count(count) .. " " .. (is_error and "not completed" or outcome.words) }
   end)
   row.seeds = table.concat(list.pluck(row.parts, "text"), ", ")
   local worst = row.parts[1] and row.parts[1].key

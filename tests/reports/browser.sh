@@ -117,11 +117,13 @@ run compare leader-kill --seeds 1..2 --time 9 --out wide
 run compare region-loss --targets raft,epaxos --seeds 1..2 --time 30 --out regions
 run run region-loss --seed 1 --time 30 --out regions
 run report --latency last --out regions
+run hunt own.lua --seeds 1..12 --keep-going --no-shrink --out tables
+run test own.lua roles.lua --out tables
 run tradeoffs --targets raft,multipaxos,epaxos --seeds 1 --out wide
 
 # shellcheck disable=SC2016
 HOME=$PWD unshare --map-root-user --net sh -c 'ip link set lo up && exec /usr/bin/python3 "$@"' sh \
     "$here/browser.py" "$markup" "$PWD"/hostile/*/report.html "$PWD"/large/*/report.html \
-    "$PWD"/{roles,regions}/*/latency/latency.html "$PWD"/{wide,regions}/*.html ||
+    "$PWD"/{roles,regions}/*/latency/latency.html "$PWD"/{wide,regions,tables}/*.html ||
     not_ok "the pages work in a browser"
 finish

@@ -58,7 +58,7 @@ check_exceptions() {
     [ "$world" = sim ] || return 0
     run hunt s.lua --target ./app.lua --seeds 1..2 --no-coverage --out hunted
     expect_run "a hunt counts such a group once in a seed" 0 '2 seeds +pays: KeyError '
-    expect_says "$world: its page has them in a table" "$(cat hunted/hunt.html)" \
+    expect_says "$world: its page has them in a table" "$(tr -d '\n' <hunted/hunt.html)" \
         '<td class="r">2</td><td>pays</td><td>KeyError</td>.*<code>allowed_failures = '
     expect_says "$world: and says that no node exited" "$out" '^exits +2 held$'
 }
