@@ -325,9 +325,12 @@ const char *confinement_exec_failure(const struct confinement *c, const char *di
     if (!c || (!c->view && *program == '/')) return program_exec_failure(program, error);
     char *path = xformat("/proc/%d/root/%s/%s", c->guard, directory && *program != '/' ? directory : "", program);
     const char *why = program_exec_failure(path, error);
-    if (!c->view && error == ENOENT && access(path, F_OK))
-        why = "it is not in the directory where it starts, or lacks its interpreter; for a file in your own "
-              "directory, give an absolute path";
+    if (!c->view && error == ENOENT && access(path, F_OK)) {
+        static thread_local struct error missing;
+        error_set(&missing, "No such file: %s%s%s; for a file in your own directory, give an absolute path",
+                  directory ? directory : "", directory ? "/" : "", program + (strncmp(program, "./", 2) ? 0 : 2));
+        why = missing.text;
+    }
     free(path);
     return why;
 }

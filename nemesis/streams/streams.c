@@ -362,11 +362,13 @@ void streams_begin_fault(struct streams *all, const struct fault_spec *spec) {
 }
 
 static const char *warning_of(const struct rule *r) {
-    if (r->met_pipeline) return "an HTTP fault met pipelined requests, which passed unchanged";
+    if (r->met_pipeline) return "an HTTP fault let pipelined requests pass unchanged";
     if (r->met_match) return nullptr;
-    if (r->evidence.offered) return "an HTTP fault met no request with its method and path; a path excludes the query";
-    if (r->met_data) return "an HTTP fault met no plain HTTP/1 request; TLS, HTTP/2 and other protocols pass unchanged";
-    return r->met_other_port ? "an HTTP fault met traffic only on other ports than its own" : nullptr;
+    if (r->evidence.offered)
+        return "no request matched the method and path of an HTTP fault; write the path without a query";
+    if (r->met_data) return "no HTTP request arrived during an HTTP fault; harrow cannot read TLS or HTTP/2";
+    return r->met_other_port ? "during an HTTP fault, all traffic went to other ports; check the fault's `port`"
+                             : nullptr;
 }
 
 struct stream_outcome streams_end_fault(struct streams *all, const struct fault_spec *spec) {

@@ -49,7 +49,7 @@ for command in hunt test; do
     expect_says "$command names it, too" "$(jq -r '.notes[] | "\(.runs) \(.text)"' out.txt)" '^25 .*kind of fault: kill'
 done
 try "$pause sleep(30) $pause"
-expect_run "so is the rest of a list" 0 's.lua: a nemesis was still waiting at line 2'
+expect_run "so is the rest of a list" 0 's.lua: the run ended while a nemesis was at line 2'
 try 'for _, f in ipairs { process.kill(1), process.pause(1), network.loss {}, disk.stall(1) } do c:during(f, 2) end'
 expect_run "and a loop over different faults" 0 's.lua: the run ended before .* kind of fault: disk stall'
 is_fine "a repetition gets no note" "for _ = 1, 50 do $pause end"
@@ -60,7 +60,7 @@ for loop in 'while true do BODY end' 'repeat BODY until false' '::again:: BODY g
     is_fine "$loop: every kind began" "${loop/BODY/$pause sleep(30)}"
 done
 is_fine "a nemesis that has returned gets no warning" "$pause"
-expect_none "and it is not waiting" "$(grep 'still waiting' out.txt || true)"
+expect_none "and the run has not cut it off" "$(grep 'the run ended' out.txt || true)"
 
 for seconds in 1e-9 1e-7; do
     try "while true do sleep($seconds) end"

@@ -59,7 +59,7 @@ for lasts in 5 30 120; do # a slow machine needs longer
 done
 expect_says "$world: each kind has evidence" "$out" 'faults +valid'
 expect_says "$world: the result names what passed unchanged" "$(tr '\n' ' ' <out.txt)" \
-    'met no plain HTTP/1 request.*met pipelined|met pipelined.*met no plain HTTP/1 request'
+    'no HTTP request arrived.*let pipelined|let pipelined.*no HTTP request arrived'
 capture cat store/s-*/asker/log
 expect_statuses ""
 expect_logged "so does an abort" '^/abort ECONNRESET effects 0' '^/abort-after ECONNRESET effects 1'

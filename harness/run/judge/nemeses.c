@@ -165,7 +165,7 @@ static void explain_wait(struct judgement *j, const struct nemesis_record *nemes
         detail_append(&j->out, "; the moment \"%s\" never came", nemesis->awaits);
     else if (j->facts->nemeses.names_no_leader)
         detail_append(&j->out,
-                      "; the target file has no `leader` or `status`, so a nemesis waits for a leader in vain");
+                      "; a nemesis waits for a leader, but the target file has no `leader` or `status` to name one");
 }
 
 /* A slot counts as filled once a change has tried to fill it, because a fault may defeat that change. */
@@ -186,7 +186,7 @@ static void judge_spares(struct judgement *j) {
     detail_append(&j->out, "; correct the nemesis or `nodes`, or declare `spares` if nodes join only in some runs");
 }
 
-/* result_require_evidence reports faults that have started, and of which none is tested. */
+/* judge_untested reports faults that have started, and of which none is tested. */
 static void judge_whole_run(struct judgement *j) {
     const struct facts *f = j->facts;
     const struct nemesis_log *log = &f->nemeses.log;
@@ -367,6 +367,23 @@ static void name_fallbacks(struct judgement *j) {
     }
 }
 
+/* The reason is the same as for any check without evidence. */
+static void judge_untested(struct judgement *j) {
+    uint32_t count = j->run.started;
+    if (j->tested || !count || !is_first_miss(j, NOTHING_CHECKED)) return;
+    j->out.lacks_input = true;
+
+    if (j->run.effective)
+        detail_append(&j->out, "no operation tested %s", count == 1 ? "the fault" : "any of the faults");
+    else if (count == 1)
+        detail_append(&j->out, "the only fault had no effect");
+    else
+        detail_append(&j->out, "none of the %u faults had an effect", count);
+    for (uint32_t i = 0; !j->run.effective && i < j->facts->history->faults_count; i++)
+        j->is_reason[i] = j->tests[i] == NO_EFFECT;
+    if (!j->run.effective) explain_reason(j);
+}
+
 static void describe_effects(struct judgement *j, uint32_t kinds) {
     const struct facts *f = j->facts;
     uint32_t idle = 0;
@@ -390,11 +407,12 @@ static void describe_effects(struct judgement *j, uint32_t kinds) {
                       "faults between nodes cut nothing: the nodes sent messages only to clients and services");
 }
 
+/* This can explain why something was not tested. A valid run gets a note instead, if the nemesis had more to do. */
 static void name_unfinished(struct judgement *j) {
     const struct nemesis_log *log = &j->facts->nemeses.log;
-    for (size_t i = 0; i < log->nemeses_count; i++)
+    for (size_t i = 0; j->out.not_exercised && i < log->nemeses_count; i++)
         if (log->nemeses[i].waits_at)
-            detail_append(&j->out, "; nemesis %zu was still waiting at %s", i + 1, log->nemeses[i].waits_at);
+            detail_append(&j->out, "; when the run ended, nemesis %zu was at %s", i + 1, log->nemeses[i].waits_at);
 }
 
 static void name_faults(struct judgement *j, enum fault_test test) {
@@ -483,6 +501,7 @@ struct check_result faults_check(const struct facts *f) {
     explain_reason(&j);
     judge_twins(&j);
     judge_selections(&j);
+    judge_untested(&j);
 
     describe_effects(&j, kinds);
     name_unfinished(&j);
@@ -492,7 +511,7 @@ struct check_result faults_check(const struct facts *f) {
     for (enum fault_test test = BY_INVARIANTS; test < FAULT_TESTS; test++) name_faults(&j, test);
     result_left_out(&j.out, idle_nemeses, "schedules of faults", "generated, but without an effect in this run");
     result_left_out(&j.out, f->nemeses.log.parts_waiting, "parts of a staggered fault",
-                    "never begun, because the time for faults was over");
+                    "the main phase ended before they began");
     name_unused_faults(&j);
     j.out.is_note = !f->history->faults_count; /* judge_whole_run has objected if the scenario wanted one */
     if (j.out.not_exercised)

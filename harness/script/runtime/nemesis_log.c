@@ -236,9 +236,10 @@ static void note_unfinished(struct script *s, const struct outlook *ahead) {
                      s->short_name, (char *)kinds.data);
     for (uint32_t i = 0; i < s->scenario.nemeses && !kinds.size; i++)
         if (ahead->starts_faults[i] && ahead->returns[i] && s->log.all.nemeses[i].waits_at)
-            notes_printf(&s->nemeses.notes, NOTE_UNFINISHED_NEMESIS,
-                         "%s: a nemesis was still waiting at %s, and had more faults to start; let the run last longer",
-                         s->short_name, s->log.all.nemeses[i].waits_at);
+            notes_printf(
+                &s->nemeses.notes, NOTE_UNFINISHED_NEMESIS,
+                "%s: the run ended while a nemesis was at %s, with more faults to start; let the run last longer",
+                s->short_name, s->log.all.nemeses[i].waits_at);
     buffer_free(&kinds);
 }
 

@@ -140,7 +140,7 @@ expect_said "operations after a restart find the ids that repeat" 1 '^why +uniqu
 for nodes in 1 2; do
     ids ./ids $nodes "$(once 'process.kill(1)' 10)"
     expect_said "of $nodes: a kill after which its node serves nothing is not tested" 2 \
-        '^why +faults: nothing could be checked.*left out: 1 fault .*set a longer --time'
+        '^why +faults: no operation tested the fault.*left out: 1 fault .*set a longer --time'
 done
 sed "/|| continue/a [ \$me = '\"n19\"' ] || [ \$n -lt 3 ] || continue" ids >only-n19
 chmod +x only-n19
@@ -159,5 +159,5 @@ expect_said "it shows nothing of nodes that use a service" 2 '^why +faults: .*le
 run maelstrom test -w unique-ids --bin ids --env service=yes --node-count 2 --time-limit 4 --nemesis partition --seed 1
 expect_said "as in Maelstrom, its command is valid all the same" 0 'faults +valid .*faults between nodes cut nothing'
 ids ./ids:service=yes:idle_links=ok 2 "$(once 'process.kill(1)' 10)"
-expect_said "idle_links=ok excuses no other fault" 2 '^why +faults: nothing could be checked'
+expect_said "idle_links=ok excuses no other fault" 2 '^why +faults: no operation tested the fault'
 finish

@@ -126,5 +126,6 @@ END
 echo 'return { nodes = 1, time = 2, min_ops = 1, workload = generator { gen.once { f = "write", key = "k", value = 1 },
   final = gen.stagger(5, gen.repeated { f = "read", key = "k" }) } }' >s.lua
 try
-expect_said "endless final operations are stopped, with a note" 0 "^note +harrow stopped the workload's final"
+expect_said "endless final operations are stopped, with a note" 0 \
+    "^note +the workload's final operations made no progress"
 finish

@@ -244,8 +244,8 @@ void judge_majority_serves(const struct timeline *t, const struct service_check 
         describe_outage(&owed, *w, show("the healthy majority (%s)", node_names_of(w->nodes & named).text).text,
                         e.unknown
                             ? nullptr
-                            : "the clients asked it too rarely to tell, or turned to another node, such as a lost "
-                              "primary; use more clients, a higher rate, or client = { pinned = \"side\" }",
+                            : "the clients asked the majority too rarely to tell, or turned to another node, such as a "
+                              "lost primary; use more clients, a higher rate, or client = { pinned = \"side\" }",
                         out);
     if (t->facts->history->faults_count == 0) service_not_exercised(out, "no fault happened");
     if (first_answer_ns(s) >= t->facts->end_ns) service_not_exercised(out, "no request was served in the main phase");
