@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "base/cluster/node_names.h"
 #include "base/json.h"
 #include "reports/internal.h"
 #include "reports/render.h"
@@ -21,6 +22,7 @@ struct place { /* of the next cell */
     struct client_effects effects;
     bool is_single; /* the block is one fault, and another may have the same title */
     uint32_t line;
+    const char *label, *former, *node; /* as in struct result_block, or NULL */
 };
 
 static void increase(json_t *object, const char *key, uint64_t by) {
@@ -43,6 +45,10 @@ static json_t *add_cell(const struct place *at, const char *id, struct compare_r
                                               (double)at->start_ns / 1e9, "more_is_better", row.more_is_better,
                                               "values"));
         if (at->line) json_object_set_new(json_object_get(cell, UNPRINTED), "line", json_integer(at->line));
+        if (at->former && *at->former && strcmp(at->former, at->block) != 0)
+            json_object_set_new(json_object_get(cell, UNPRINTED), "former", json_text(at->former));
+        if (at->label && *at->label) json_object_set_new(cell, "label", json_text(at->label));
+        if (at->is_single && at->node) json_object_set_new(cell, "node", json_text(at->node));
         if (at->is_single) json_object_set_new(cell, "from", json_real((double)at->start_ns / 1e9));
         json_object_set_new_nocheck(at->column, key, cell);
     }
@@ -80,16 +86,25 @@ static void add_counts(const struct place *at, uint64_t requests, double unanswe
     add_metric(at, MEASURE_UNANSWERED, unanswered_percent);
 }
 
-static void add_block(json_t *column, const struct measured *m, const struct result_block *b) {
-    const char *kind = b == &m->blocks[CALM_BLOCK] ? "calm" : b->is_surge ? "surge" : "fault";
-    struct place at = {column, m, kind, b->title, b->name, b->start_ns, b->effects, m->has_single_faults && b->start_ns,
-                       b->line};
-    if (!b->requests && b->levels[m->level].outage_ms == 0 && isnan(b->failover_ms)) return;
-    for (uint32_t k = 0; k < m->operations_count; k++) {
-        add_percentile(&at, m->operations[k], 0, b->latencies[k].count, b->latencies[k].p50);
-        add_percentile(&at, m->operations[k], 1, b->latencies[k].count, b->latencies[k].p99);
+static struct place place_of(json_t *column, const struct measured *m, const struct result_block *b, const char *kind) {
+    return (struct place){column,  m,           kind,           b->title,
+                          b->name, b->start_ns, b->effects,     m->has_single_faults && b->start_ns,
+                          b->line, b->label,    b->former_title};
+}
+
+static void add_requests(const struct place *at, const struct block_latency *latencies, uint64_t requests,
+                         uint64_t unanswered) {
+    for (uint32_t k = 0; k < at->m->operations_count; k++) {
+        add_percentile(at, at->m->operations[k], 0, latencies[k].count, latencies[k].p50);
+        add_percentile(at, at->m->operations[k], 1, latencies[k].count, latencies[k].p99);
     }
-    add_counts(&at, b->requests, b->requests ? 100.0 * (double)b->unanswered / (double)b->requests : NAN);
+    add_counts(at, requests, requests ? 100.0 * (double)unanswered / (double)requests : NAN);
+}
+
+static void add_block(json_t *column, const struct measured *m, const struct result_block *b) {
+    struct place at = place_of(column, m, b, b == &m->blocks[CALM_BLOCK] ? "calm" : b->is_surge ? "surge" : "fault");
+    if (!b->requests && b->levels[m->level].outage_ms == 0 && isnan(b->failover_ms)) return;
+    add_requests(&at, b->latencies, b->requests, b->unanswered);
     add_metric(&at, MEASURE_OUTAGE, b->levels[m->level].outage_ms);
     add_metric(&at, MEASURE_SERVED, b->levels[m->level].served_in_time);
     json_t *failover = add_metric(&at, MEASURE_FAILOVER_MEDIAN, b->failover_ms);
@@ -171,6 +186,20 @@ void column_add_run(json_t *column, const struct measured *m) {
     add_metric(&whole, MEASURE_THROUGHPUT, m->values[MEASURE_THROUGHPUT]);
 }
 
+void column_add_by_node(json_t *column, const struct measured *m) {
+    static const char *const kinds[DESTINATIONS] = {[TO_NODE_OF_FAULT] = "node", [TO_OTHER_NODES] = "others"};
+    for (const struct result_block *b = m->blocks; b < m->blocks + m->blocks_count; b++) {
+        if (!b->parts[TO_NODE_OF_FAULT].requests || !b->parts[TO_OTHER_NODES].requests) continue;
+        for (uint32_t to = 0; to < DESTINATIONS; to++) {
+            const struct block_part *part = &b->parts[to];
+            struct place at = place_of(column, m, b, kinds[to]);
+            at.node = at.is_single ? text_printf("%s", node_name(b->node).text) : nullptr;
+            add_requests(&at, part->latencies, part->requests, part->unanswered);
+            add_metric(&at, MEASURE_SERVED, part->served_in_time[m->level]);
+        }
+    }
+}
+
 static void sum_up(json_t *cell) {
     json_t *more = json_object_get(cell, UNPRINTED), *array = json_object_get(more, "values");
     uint32_t count = (uint32_t)json_array_size(array);
@@ -189,9 +218,14 @@ static void sum_up(json_t *cell) {
 
 /*| @term table-json [json/results]
  *| A column of the [table of a result](comparisons.md#the-table), under the key `table`. It is a list of cells.
+ *|
+ *| The key `by_node` has cells of the same form for the two parts of a fault on one node (see `by-node`). Their `kind`
+ *| is `node` or `others`.
  *| @option kind string -- of the block: `limits`, `calm`, `fault`, `surge`, `region` or `whole`
  *| @option block string -- its title, such as `kill, leader`; or the name of the region
  *| @option from seconds = absent -- when it began, if the block is a single fault of a latency report
+ *| @option label string = absent -- the name of that single fault, such as `n4 killed (the leader)`
+ *| @option node string = absent -- in `by_node`, the node of that single fault
  *| @option metric string -- `limit`, `requests`, `recovery` (see `blocks`), or a [metric](comparisons.md#metrics)
  *| @option operation string -- the kind of operation, or `null`
  *| @option unit string -- of the numbers

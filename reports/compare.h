@@ -77,6 +77,7 @@ uint32_t limits_of_checks(const struct check_result *checks, size_t count,
 
 /* A column of a result's table begins as json_object(). column_finish replaces it by its cells, as in `table-json`. */
 void column_add_run(json_t *column, const struct measured *m);
+void column_add_by_node(json_t *column, const struct measured *m); /* for a column of its own */
 void column_add_limits(json_t *column, const struct measured_limit *limits, uint32_t count);
 json_t *column_finish(json_t *column);
 

@@ -22,10 +22,6 @@ bool character_misleads(uint32_t c); /* it is invisible or changes the direction
 
 uint64_t history_end_ns(const struct history *h); /* the last moment anything was observed; at least 1 ms */
 
-/* run/faults.c. If the fault hit the leader, returns its number, counted from 1; otherwise 0. `seen` is as for
- * leaders_before. */
-int fault_leader_hit(const struct history *h, const struct fault_record *f, uint32_t nodes, struct leaders_seen *seen);
-
 /* marks.c */
 struct marks { /* each counts runs */
     uint32_t at_least, timeout, too_few, unsupported;

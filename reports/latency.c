@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/cluster/cluster.h"
 #include "base/cluster/node_names.h"
 #include "base/json.h"
 #include "reports/internal.h"
@@ -164,9 +165,10 @@ static json_t *details_json(struct work *w, json_t *options) {
     json_t *faults = json_array(), *late = json_array();
     struct leaders_seen seen = {};
     for (uint32_t i = 0; i < h->faults_count; i++) {
-        int leader = fault_leader_hit(h, &h->faults[i], places, &seen);
-        json_t *fault = json_pack("{s:b, s:s*, s:o, s:o}", "has_effect", h->faults[i].affected > 0, "leader",
-                                  leader ? node_name((uint32_t)leader - 1).text : nullptr, "name",
+        struct buffer roles = {};
+        fault_print_roles(&h->faults[i], places, leaders_before(h, &h->faults[i], &seen), &roles);
+        json_t *fault = json_pack("{s:b, s:o, s:o, s:o}", "has_effect", h->faults[i].affected > 0, "roles",
+                                  json_string_nocheck(text_finish(&roles)), "name",
                                   json_string_nocheck(history_text(h, h->faults[i].name)), "title",
                                   json_string_nocheck(fault_title(h, &h->faults[i], places)));
         json_array_append_new(faults, with_span(fault, fault_span(w, i)));
@@ -237,11 +239,20 @@ static json_t *outages_found_json(const struct work *w, const struct measured *m
     return json_pack("{s:o, s:f}", "outages", all, "availability_resolution", fmin(points, 100));
 }
 
-static json_t *table_json(const struct report_input *in, struct measured *m) {
-    json_t *column = json_object();
+static json_t *tables_json(const struct report_input *in, struct measured *m) {
+    json_t *column = json_object(), *by_node = json_object();
     m->limits_count = limits_of_checks(in->checks, in->checks_count, m->limits);
     column_add_run(column, m);
-    return column_finish(column);
+    column_add_by_node(by_node, m);
+    return json_pack("{s:o, s:o}", "table", column_finish(column), "by_node", column_finish(by_node));
+}
+
+/* Only a bundled protocol reports its roles exactly, so any other target is a real program. */
+static json_t *assumptions_json(const struct run_info *run, json_t *options) {
+    enum world_kind world = world_named(run->world);
+    bool is_simulated = world != WORLD_KINDS && !world_is_real_time(world);
+    if (!is_simulated || !json_is_false(json_object_get(options, "exact_roles"))) return json_array();
+    return render_list("latency.assumptions", options);
 }
 
 static json_t *run_json(const struct report_input *in, struct buffer *log) {
@@ -271,8 +282,11 @@ static json_t *run_json(const struct report_input *in, struct buffer *log) {
     json_object_update_new(o, json_pack("{s:f, s:s, s:b}", "late_after_ms", (double)m.threshold.ns / 1e6,
                                         "late_after_source", threshold_source_names[m.threshold.source],
                                         "never_recovered", m.levels[m.level].never_recovered));
+    json_t *assumptions = assumptions_json(run, options);
+    json_array_extend(json_object_get(o, "notes"), assumptions);
+    json_object_set_new_nocheck(o, UNPRINTED, json_pack("{s:o}", "assumptions", assumptions));
     if (log || in->threshold.ns) json_object_update_new(o, outages_found_json(&w, &m));
-    if (log || in->threshold.ns) json_object_set_new(o, "table", table_json(in, &m));
+    if (log || in->threshold.ns) json_object_update_new(o, tables_json(in, &m));
     if (log) json_object_update_new(o, details_json(&w, options));
     run_requests_free(&w.requests);
     json_decref(options);
@@ -293,7 +307,7 @@ static json_t *run_json(const struct report_input *in, struct buffer *log) {
  *| @option report string -- the path of the report
  *| @option latency object[] = absent -- with `--latency`, for each run: `run`, `title`, `worthless`, `closed_loop`,
  *|   `figures` (the metrics, each `null` if it has no value), `limits`, `notes`, `groups`, `regions`, `outages`,
- *|   and the `table` (see `table-json`). After a regression, also `baseline`
+ *|   the `table` and `by_node` (see `table-json`). After a regression, also `baseline`
  *| @option version string -- the release of harrow */
 json_t *latency_summary(const struct report_input *in) {
     return run_json(in, nullptr);

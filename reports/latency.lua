@@ -13,6 +13,7 @@ local slowest = require "reports.latency.slowest"
 local list = require "reports.list"
 local page = require "reports.page"
 local baseline = require "reports.table.baseline"
+local by_node = require "reports.table.by_node"
 local layout = require "reports.table.layout"
 local show = require "reports.table.show"
 local text = require "reports.text"
@@ -52,9 +53,7 @@ local function fault_caveat(run, fault)
   return not fault.has_effect and " (no effect)" or fault.from < run.start.to and " (during the start)" or ""
 end
 
-local function fault_title(fault)
-  return fault.title .. (fault.leader and (" (%s was the leader)"):format(fault.leader) or "")
-end
+local function fault_title(fault) return fault.title .. fault.roles end
 
 local function changes_of(run) return run.baseline and run.baseline.changes end
 
@@ -73,6 +72,17 @@ function latency.notes(f)
       :format(text.round_up(f.clients_needed)),
     f.late and ("The highest percentiles may be too high: %s."):format(f.late),
   }
+end
+
+local function duration(seconds) return text.duration(seconds * 1e9) end
+
+local function sync_time(o)
+  return duration(o.sync_min) .. (o.sync_max > o.sync_min and " to " .. duration(o.sync_max) or "")
+end
+
+-- Gets the options of a simulated run of real programs.
+function latency.assumptions(o)
+  return { o.sync_min and text.simulated_speed("the servers", o.latency and duration(o.latency), sync_time(o)) }
 end
 
 local function count_cell(count) return { text = count and text.count(count) or "-" } end
@@ -133,15 +143,17 @@ end
 -- Returns the table of a run, in which each block is a line, and its legend.
 local function result_of(run, is_brief)
   local side = { table = run.table or {}, figures = {}, has_roles = true, late_after_ms = run.late_after_ms,
-    conditions = { closed_loop = run.closed_loop } }
+    by_node = run.by_node, conditions = { closed_loop = run.closed_loop } }
   local blocks, cut = list.filter(layout.shown({ side }, true), function(block) return block.kind ~= "limits" end), nil
   if is_brief then blocks, cut = layout.for_screen(blocks, { side }) end
-  local lines = list.map(blocks, function(block)
+  local lines = list.flat(list.map(blocks, function(block)
     local at = block.from and ("%.1f s  "):format(block.from) or ""
-    return { label = at .. layout.title(block), block = block, side = side, link = "#" .. run.run }
-  end)
-  return layout.by_metric({ { lines = lines } }, { side }),
-    { "Times are in ms. " .. layout.describe_deadline { run }, cut }
+    return { { label = at .. layout.title(block), block = block, side = side, link = "#" .. run.run },
+      table.unpack(by_node.lines(block, side)) }
+  end))
+  local t = layout.by_metric({ { lines = lines } }, { side })
+  t.prefers_one_part = true
+  return t, { "Times are in ms. " .. layout.describe_deadline { run }, cut }
 end
 
 -- What the table lacks.
@@ -214,13 +226,12 @@ end
 local function settings_of(run)
   local o = run.options or {}
   local p = o.parameters or {}
-  local function time(seconds) return text.duration(seconds * 1e9) end
   return list.present {
     math.type(p.rate or false) and { "rate", p.rate == 0 and "no limit" or p.rate .. " ops/s" },
     math.type(p.clients or false) and { "clients", p.clients },
     o.nodes and { "nodes", o.nodes },
-    o.latency and { "link, one way", time(o.latency), "jitter " .. time(o.jitter) },
-    o.sync_min and { "sync", time(o.sync_min) .. (o.sync_max > o.sync_min and " to " .. time(o.sync_max) or "") },
+    o.latency and { "link, one way", duration(o.latency), "jitter " .. duration(o.jitter) },
+    o.sync_min and { "sync", sync_time(o) },
   }
 end
 
@@ -258,7 +269,7 @@ local function run_section(report, run, number, saved)
       :format(text.duration(run.groups[1].intervals[1].to * 1e9)) },
     html.h3 "The run after its start",
     latency.table(list.flat { run.groups, { run.start } }),
-    page.notes(run.notes),
+    page.notes(list.without(run.notes, run.assumptions)),
     page.facts(service.facts(run)),
     show.html(list.present { service.outages_table(run), faults_table(run, run.groups[1], FAULTS_SHOWN_MAX) }),
     slowest.table(run),
@@ -295,7 +306,7 @@ local function result_section(runs)
   return page.section { id = "glance", list.map(runs, function(run)
     local t, legend = result_of(run)
     t.title = runs[2] and run.name .. run.settings or nil
-    return show.html({ t }, list.flat { legend, { describe_totals(run) } })
+    return show.html({ t }, list.flat { list.present(legend), { describe_totals(run) }, run.assumptions })
   end) }
 end
 

@@ -9,6 +9,13 @@ local text = {}
 text.FEW_REQUESTS_NOTE = "There were too few requests for this percentile. A p99 needs 100."
 text.CLOSED_LOOP_NOTE = "The load is a closed loop, so its latencies hide stalls. Give it a rate to see them."
 
+-- Says what the speed of real programs in simulated time rests on. `link` is nil if the scenario has regions.
+function text.simulated_speed(whose, link, sync)
+  return ("In simulated time, the CPU time of %s is not modelled. These numbers follow from the assumed %s and "
+    .. "syncs of %s. To measure a capacity, use --world local."):format(whose,
+      link and ("links of %s one way"):format(link) or "round trips between regions", sync)
+end
+
 -- Why a value may be in parentheses, the gravest first. Each has its key and its character in JSON, and a footnote. It
 -- may have `words` that a sentence says instead, and the name of the `remedy` that a comparison offers.
 local MARKS = {

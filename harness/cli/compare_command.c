@@ -32,11 +32,25 @@ static int write_result_files(const struct cli *c, const struct grid *s, json_t 
     return failed;
 }
 
+/* Returns the error if all runs were refused with the same one, such as a typo in a nemesis; or NULL. */
+static const char *common_refusal(const struct grid *s) {
+    const char *why = s->points->results->report.why;
+    for (const struct compare *k = s->points; k < s->points + s->sweep.points_count; k++)
+        for (const struct shared_result *r = k->results; r < k->results + compare_runs_count(k); r++)
+            if (!r->reported || !r->report.refused || strcmp(r->report.why, why) != 0) return nullptr;
+    return why;
+}
+
 static int print_results(const struct cli *c, const struct grid *s) {
     FILE *out = cli_out(c);
     struct error e = {};
     bool whole = !shard_is_part(c->shard); /* a shard has too few of the runs for a table */
     bool writes = whole && c->given[OPTION_OUT];
+    if (common_refusal(s)) {
+        error_set(&e, "%s", common_refusal(s));
+        return cli_fail(EXIT_USAGE, c, &e);
+    }
+
     uint64_t done = s->batch.totals.done;
     int status = compares_status(s->points, s->sweep.points_count);
     json_t *root = grid_json(s, c->json || writes || c->given[OPTION_CSV]);

@@ -4,19 +4,17 @@
 #include "base/clock.h"
 #include "history/figures/figures.h"
 
-/* The bins are the same for all runs, so that their spread can be shown. They are narrow where a failover happens. */
-int64_t around_edge_ms(uint32_t edge) {
-    static const struct {
-        uint32_t bins, width_ms;
-    } steps[] = {{30, 100}, {16, 500}, {10, 2000}};
-    assert(edge <= AROUND_BINS);
-    int64_t ms = -1000;
-    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
-        uint32_t bins = MIN(edge, steps[i].bins);
-        ms += (int64_t)bins * steps[i].width_ms;
-        edge -= bins;
-    }
-    return ms;
+/* The bins are the same for all runs, so that their spread can be shown. They are narrow where a failover happens. A
+ * chart joins them into intervals of one length. Shards store them by their index, so the order stays. */
+struct around_bin around_bin_at(uint32_t bin) {
+    static const struct step {
+        uint32_t bins;
+        int64_t from_ms, width_ms;
+    } steps[] = {{30, -1000, 100}, {16, 2000, 500}, {10, 10000, 2000}, {1, -2000, 1000}, {1, -4000, 2000}};
+    assert(bin < AROUND_BINS);
+    const struct step *s = steps;
+    for (; bin >= s->bins; s++) bin -= s->bins;
+    return (struct around_bin){s->from_ms + bin * s->width_ms, s->from_ms + (bin + 1) * s->width_ms};
 }
 
 /* Returns NULL if there are too many kinds. */
@@ -33,8 +31,8 @@ void measure_around_faults(const struct due_operations *due, const uint64_t *ans
     for (const struct fault_time *f = out->faults; f < out->faults + out->faults_count; f++) {
         struct around_faults *a = find_or_add_kind(out, f->name);
         for (uint32_t bin = 0; a && bin < AROUND_BINS; bin++) {
-            int64_t from_ns = (int64_t)f->start_ns + around_edge_ms(bin) * (int64_t)NS_PER_MS,
-                    to_ns = (int64_t)f->start_ns + around_edge_ms(bin + 1) * (int64_t)NS_PER_MS;
+            int64_t from_ns = (int64_t)f->start_ns + around_bin_at(bin).from_ms * (int64_t)NS_PER_MS,
+                    to_ns = (int64_t)f->start_ns + around_bin_at(bin).to_ms * (int64_t)NS_PER_MS;
             if (from_ns < (int64_t)out->warmup_ns || to_ns > (int64_t)out->main_ns) continue;
             a->faults[bin]++;
             a->answers[bin] += first_at_or_after(answers_ns, answers_count, (uint64_t)to_ns) -

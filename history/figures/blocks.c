@@ -17,13 +17,29 @@ static uint32_t block_at(const struct periods *all, uint64_t at_ns) {
     return all->items[period_at(all, at_ns)].block;
 }
 
-static void assign_requests(const struct periods *all, struct due_operations *due) {
+/*| @term by-node [checks/metric-definitions]
+ *| How a fault on one node divides the requests of its [block](comparisons.md#the-table).
+ *|
+ *| A request went *to that node* if any of its tries did, even if another node answered in the end. It went *to the
+ *| other nodes* if all its tries did. A request that was never sent is in neither part.
+ *|
+ *| Only a fault that overlaps no other is divided. In an application, only the nodes of the services that got requests
+ *| count, so `lost replies from db to app-1` is a fault on `app-1`. A run has the two parts of a block if each has a
+ *| request. */
+static void assign_requests(const struct history *h, const struct periods *all, struct due_operations *due) {
+    uint32_t *tried = xcalloc(h->count + (size_t)1, sizeof *tried); /* by operation, the mask of its nodes */
+    for (uint32_t i = 0; i < h->tries_count; i++)
+        if (h->tries[i].node < NODES_MAX) tried[h->tries[i].op] |= 1u << h->tries[i].node;
+
     const struct block_period *p = all->items, *last = p + all->count - 1;
     for (struct due_operation *r = due->ops; r < due->ops + due->count; r++) {
         while (p < last && p[1].start_ns <= r->due_ns) p++;
         bool meets_next = p->block == CALM_BLOCK && p < last && p[1].start_ns < r->due_ns + r->latency_ns;
         r->block = (uint8_t)p[meets_next].block;
+        if (p[meets_next].node == NODE_NONE || r->op == UNSENT || !tried[r->op]) continue;
+        r->destination = tried[r->op] >> p[meets_next].node & 1 ? 1u << TO_NODE_OF_FAULT : 1u << TO_OTHER_NODES;
     }
+    free(tried);
 }
 
 /* A backlog must not lift the throughput above the rate, as for the whole run. */
@@ -47,10 +63,22 @@ static void measure_throughputs(const struct measure_input *in, const struct due
     }
 }
 
+/* Adds the group's requests to the two counts. */
+static struct block_latency latency_of(const struct measure_input *in, struct due_operations *due,
+                                       struct latency_group g, uint64_t *requests, uint64_t *unanswered) {
+    struct latencies l = latencies_of(due, g, (struct span){in->warmup_ns, UINT64_MAX}, PHASE_REST);
+    *requests += l.count;
+    *unanswered += l.count - l.answered;
+    return (struct block_latency){l.count, latencies_percentile(&l, 500), latencies_percentile(&l, 990)};
+}
+
 static void measure_latencies(const struct measure_input *in, struct due_operations *due, struct measured *out) {
     bool is_used[OP_CUSTOM + 256] = {};
-    uint32_t kinds[OP_CUSTOM + 256], count = 0;
-    for (const struct due_operation *r = due->ops; r < due->ops + due->count; r++) is_used[r->f] = true;
+    uint32_t kinds[OP_CUSTOM + 256], count = 0, divided = 0;
+    for (const struct due_operation *r = due->ops; r < due->ops + due->count; r++) {
+        is_used[r->f] = true;
+        if (r->destination) divided |= 1u << r->block;
+    }
     for (uint32_t f = 0; f < sizeof is_used; f++)
         if (is_used[f]) kinds[count++] = f;
     if (count > BLOCK_OPERATIONS_MAX) kinds[0] = LATENCY_ALL;
@@ -62,11 +90,12 @@ static void measure_latencies(const struct measure_input *in, struct due_operati
         for (uint32_t i = 0; i < out->blocks_count; i++) {
             struct result_block *b = &out->blocks[i];
             struct latency_group g = {kinds[k], LATENCY_ALL, .blocks = 1u << i};
-            struct latencies l = latencies_of(due, g, (struct span){in->warmup_ns, UINT64_MAX}, PHASE_REST);
-            struct percentile p50 = latencies_percentile(&l, 500), p99 = latencies_percentile(&l, 990);
-            b->latencies[k] = (struct block_latency){l.count, p50, p99};
-            b->requests += l.count;
-            b->unanswered += l.count - l.answered;
+            b->latencies[k] = latency_of(in, due, g, &b->requests, &b->unanswered);
+            for (uint32_t to = 0; to < DESTINATIONS && divided >> i & 1; to++) {
+                struct block_part *part = &b->parts[to];
+                g.destinations = 1u << to;
+                part->latencies[k] = latency_of(in, due, g, &part->requests, &part->unanswered);
+            }
         }
     }
 }
@@ -103,17 +132,24 @@ static void add_outage(const struct periods *all, struct span when, uint64_t nor
 
 static void measure_served(const struct measure_input *in, const struct due_operations *due, uint32_t level,
                            struct measured *out) {
-    struct served served[BLOCKS_MAX] = {};
-    for (const struct due_operation *r = due->ops; r < due->ops + due->count; r++)
-        served_count(&served[r->block], in, r, out->levels[level].late_after_ns);
-    for (uint32_t i = 0; i < out->blocks_count; i++)
+    struct served served[BLOCKS_MAX] = {}, parts[BLOCKS_MAX][DESTINATIONS] = {};
+    uint64_t late_after_ns = out->levels[level].late_after_ns;
+    for (const struct due_operation *r = due->ops; r < due->ops + due->count; r++) {
+        served_count(&served[r->block], in, r, late_after_ns);
+        EACH_PLACE(to, r->destination) served_count(&parts[r->block][to], in, r, late_after_ns);
+    }
+
+    for (uint32_t i = 0; i < out->blocks_count; i++) {
         out->blocks[i].levels[level].served_in_time = served_percent(served[i]);
+        for (uint32_t to = 0; to < DESTINATIONS; to++)
+            out->blocks[i].parts[to].served_in_time[level] = served_percent(parts[i][to]);
+    }
 }
 
 void measure_blocks(const struct measure_input *in, struct due_operations *due, const struct failover *failovers,
                     const struct long_waits *waits, struct normal_duration normal, struct measured *out) {
     struct periods all = periods_find(in, due, normal, out);
-    assign_requests(&all, due);
+    assign_requests(in->history, &all, due);
     measure_latencies(in, due, out);
     measure_throughputs(in, due, &all, out);
     measure_failovers(in, failovers, &all, out);

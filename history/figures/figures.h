@@ -10,6 +10,7 @@
  * from the history and the world's counters, so in the simulator a seed always gives the same, except CPU time. */
 #pragma once
 
+#include "history/fault_names.h"
 #include "history/history.h"
 
 struct span {
@@ -136,14 +137,17 @@ struct service_level { /* the metrics that depend on the threshold */
 };
 
 #define AROUND_KINDS_MAX 12u
-#define AROUND_BINS 56u
+#define AROUND_BINS 58u
 struct around_faults { /* sums over the faults with this name, for each bin of the time since their starts */
     char name[MEASURE_NAME_BYTES];
     uint32_t faults[AROUND_BINS]; /* those for which the bin lies in the measured time */
     uint64_t answers[AROUND_BINS];
     uint64_t requests[AROUND_BINS], latency_us[AROUND_BINS]; /* of the requests that were due in it */
 };
-int64_t around_edge_ms(uint32_t edge); /* where that bin begins, and the one before ends */
+struct around_bin {
+    int64_t from_ms, to_ms;
+};
+struct around_bin around_bin_at(uint32_t bin);
 
 enum compared_setting {
     COMPARED_NODES,
@@ -167,17 +171,29 @@ struct client_effects { /* on some requests; see `service-marks` in reports/mark
 #define CALM_BLOCK 0u
 #define BLOCK_OPERATIONS_MAX 8u /* with more kinds, a block has the percentiles of all together */
 #define BLOCK_TITLE_BYTES 96u
+constexpr size_t BLOCK_LABEL_BYTES = 192;
+struct block_latency {
+    uint64_t count;
+    struct percentile p50, p99;
+};
+enum destination : uint8_t { TO_NODE_OF_FAULT, TO_OTHER_NODES, DESTINATIONS }; /* see `by-node` in blocks.c */
+struct block_part { /* the requests of a block with one destination */
+    uint64_t requests, unanswered;
+    struct block_latency latencies[BLOCK_OPERATIONS_MAX];
+    double served_in_time[THRESHOLD_STEPS];
+};
 struct result_block {              /* some requests of a run; see `blocks` in periods.c */
     char title[BLOCK_TITLE_BYTES]; /* "kill, leader" */
     char name[BLOCK_TITLE_BYTES];  /* the same without roles, by which it matches a target that has none; or "" */
-    uint64_t start_ns;             /* of its first period */
+    char former_title[BLOCK_TITLE_BYTES]; /* in baselines of 0.8.0, for faults that hit several services */
+    char label[BLOCK_LABEL_BYTES];        /* with has_single_faults, the faults' own names: "n4 killed (the leader)" */
+    uint8_t node;                         /* with has_single_faults, the node of TO_NODE_OF_FAULT */
+    uint64_t start_ns;                    /* of its first period */
     uint64_t requests, unanswered;
-    struct block_latency {
-        uint64_t count;
-        struct percentile p50, p99;
-    } latencies[BLOCK_OPERATIONS_MAX];                /* as in measured.operations */
-    struct service_in_faults levels[THRESHOLD_STEPS]; /* as in measured.levels */
-    double throughput, failover_ms, recovery_ms;      /* each may be NAN */
+    struct block_part parts[DESTINATIONS];
+    struct block_latency latencies[BLOCK_OPERATIONS_MAX]; /* as in measured.operations */
+    struct service_in_faults levels[THRESHOLD_STEPS];     /* as in measured.levels */
+    double throughput, failover_ms, recovery_ms;          /* each may be NAN */
     bool never_recovered, is_surge;
     bool fails_over_late; /* some failover outlasted its fault */
     uint32_t line;        /* of its first fault, as in struct fault_record */
@@ -275,11 +291,12 @@ struct due_operation {             /* a request of the load, or several unsent o
     uint32_t count, region, origin;
     uint16_t f; /* unsent requests get the kinds of the others, in proportion */
     bool answered, timeout, overlaps_fault;
-    uint8_t block;     /* only measure_run sets it */
-    bool dropped : 1;  /* it waited for a client until its timeout */
-    bool hopeless : 1; /* it was dropped, and the system would not have answered it in that time either */
-    bool queued : 1;   /* it waited for a client for more than QUEUED_MIN_NS */
-    bool diverted : 1; /* see clients.c */
+    uint8_t block;           /* only measure_run sets it, and the next */
+    uint8_t destination : 2; /* the bit of its enum destination, or 0 */
+    bool dropped : 1;        /* it waited for a client until its timeout */
+    bool hopeless : 1;       /* it was dropped, and the system would not have answered it in that time either */
+    bool queued : 1;         /* it waited for a client for more than QUEUED_MIN_NS */
+    bool diverted : 1;       /* see clients.c */
 };
 #define UNSENT UINT32_MAX
 struct due_operations {        /* of the main phase */
@@ -329,11 +346,11 @@ size_t retries_between(const struct retries *r, struct span when);
 struct latency_group {
     uint32_t f, region; /* or LATENCY_ALL */
     enum { FAULTS_OR_NOT, WITHOUT_FAULTS, WITH_FAULTS } faults;
-    uint32_t blocks; /* a mask, or 0 for all */
+    uint32_t blocks, destinations; /* masks, or 0 for all */
 };
 static inline bool is_in_group(const struct due_operation *op, struct latency_group g) {
     return (g.f == LATENCY_ALL || g.f == op->f) && (g.region == LATENCY_ALL || g.region == op->region) &&
-           (!g.blocks || g.blocks >> op->block & 1) &&
+           (!g.blocks || g.blocks >> op->block & 1) && (!g.destinations || g.destinations & op->destination) &&
            (g.faults == FAULTS_OR_NOT || op->overlaps_fault == (g.faults == WITH_FAULTS));
 }
 
@@ -458,18 +475,13 @@ struct periods { /* the first begins at 0, and each lasts until the next */
     struct block_period {
         uint64_t start_ns;
         uint32_t block;
-    } *items; /* the caller frees them */
+        uint8_t node; /* the only one that its fault hit; or NODE_NONE */
+    } *items;         /* the caller frees them */
     size_t count, capacity;
 };
 /* Also names the blocks in `out`, and sets their recoveries. */
 struct periods periods_find(const struct measure_input *in, const struct due_operations *due,
                             struct normal_duration normal, struct measured *out);
-/* Returns the leader of each service when the fault began: the node elected last, unless it has stepped down or
- * stopped. Call it for the faults in their order, with one `seen` that starts as zero. */
-struct leaders_seen {
-    uint32_t samples, mask;
-};
-uint32_t leaders_before(const struct history *h, const struct fault_record *f, struct leaders_seen *seen);
 
 /* The steps of measure_run. */
 bool measure_ends_in_time(const struct measure_input *in, uint32_t op); /* it was answered in the measured time */

@@ -99,6 +99,19 @@ function method.caveats(c)
   })
 end
 
+-- Says what the metrics of real programs rest on in simulated time. Returns nil if no target is such a program.
+function method.assumptions(comparisons)
+  local programs = list.filter(list.flat(list.pluck(comparisons, "targets")), function(t)
+    return t.simulated_time and t.runs[1] and t.runs[1].third_party
+  end)
+  local function values(name)
+    local all = list.groups(list.map(programs, function(t) return setting_of(t, name) end), tostring)
+    return all[1] and table.concat(list.pluck(all, "key"), " or ")
+  end
+  local names = list.groups(programs, function(t) return t.name:match "^[^:@]*" end)
+  return programs[1] and text.simulated_speed(text.list(list.pluck(names, "key")), values "latency", values "sync")
+end
+
 -- Returns the lines of the runs' notes, without the one that is among the footnotes of the table.
 function method.other_notes(root)
   return list.map(root.notes, function(note) return note.id ~= "check/closed-loop" and note.line end)

@@ -150,7 +150,9 @@ end
 local function link_charts(t, around)
   for _, block in ipairs(list.filter(t.blocks, function(b) return b.source and b.source.kind ~= "limits" end)) do
     local name = block.source.name
-    local own = list.find(around, function(one) return one.id and name:match "^[^,]*" == one.fault end)
+    local own = list.find(around, function(one)
+      return one.id and (name:match "^[^,]*" == one.fault or name:find(one.fault .. " from ", 1, true) == 1)
+    end)
     block.link = own and "#" .. own.id or block.source.kind == "fault" and "#faults" or "#latency"
     for _, row in ipairs(block.rows) do row.link = block.link end
   end
@@ -176,6 +178,10 @@ function compare.write(c)
       #method.other_notes(c) + #remedies > 0 and html.aside { page.notes(method.other_notes(c)), remedies },
     },
     around,
+    r.by_node and page.section {
+      id = "nodes", title = "Faults on one node", note = "the requests to that node, and those to the others",
+      show.html { r.by_node },
+    },
     latency and page.section {
       id = "latency", title = "Latency", note = "the fraction of the operations that took at most this time",
       chart.grid { latency },

@@ -1,6 +1,7 @@
 -- The result of a comparison: its table with the footnotes on the targets, and the commands that remove a doubt.
 local method = require "reports.compare.method"
 local list = require "reports.list"
+local by_node = require "reports.table.by_node"
 local doubt = require "reports.table.doubt"
 local figure = require "reports.table.figure"
 local layout = require "reports.table.layout"
@@ -8,10 +9,12 @@ local show = require "reports.table.show"
 local text = require "reports.text"
 
 local REMEDIES = {
-  { key = "clients", purpose = "To compare with clients that do not decide the result:" },
+  { key = "clients" }, -- its purpose names what is wrong with them
   { key = "capacity", purpose = "To compare the highest throughputs:" },
   { key = "leader", purpose = "To compare with the leader in one region:" },
 }
+local CLIENT_PROBLEMS = { too_few_clients = "Too few clients.", timeout = "The clients' timeout is too long." }
+local BY_NODE_HINT = "Requests to a faulty node and to the others differ. --verbose and the page show them apart."
 
 local result = {}
 
@@ -69,17 +72,20 @@ function result.verdicts(comparisons)
 end
 
 local function remedies_of(c, blocks)
-  local keys = { "leader" }
+  local keys, problems = { "leader" }, {}
   for _, row in ipairs(list.flat(list.pluck(blocks, "rows"))) do
     for _, t in ipairs(c.targets) do
-      keys[#keys + 1] = (doubt.of_value(t.conditions, t, row) or select(2, layout.ranking(t, row)) or {}).remedy
+      local reason = doubt.of_value(t.conditions, t, row) or select(2, layout.ranking(t, row)) or {}
+      keys[#keys + 1] = reason.remedy
+      if reason.remedy == "clients" then problems[CLIENT_PROBLEMS[reason.key] or "The load has no rate."] = true end
     end
   end
   local seeds = (" --seeds 1..%d"):format(figure.RUNS_MIN)
   return list.map(REMEDIES, function(r)
     local command = list.has(keys, r.key) and c.remedies[r.key]
     if command and c.seeds_count < figure.RUNS_MIN then command = command:gsub(" %-%-seeds %d+%.%.%d+", seeds, 1) end
-    return command and { purpose = r.purpose, command = command }
+    return command and { command = command,
+      purpose = r.purpose or table.concat(list.keys(problems), " ") .. " Run again with:" }
   end)
 end
 
@@ -109,15 +115,18 @@ local function agreement_table(c)
   return { columns = { { name = first }, { name = second }, { name = second .. "/" .. first } }, blocks = blocks }
 end
 
--- Returns the `tables`, their `legend`, and `remedies`, each with a purpose and a command. `winner` names the mark.
+-- Returns the `tables`, their `legend`, and `remedies`, each with a purpose and a command. It may have the table
+-- `by_node`. `winner` names the mark.
 function result.of(c, winner, is_brief)
   local sides = result.sides(c)
   local blocks, cut = layout.shown(sides), nil
   local r = { remedies = remedies_of(c, blocks) }
+  r.by_node = by_node.table(blocks, sides)
   if is_brief then blocks, cut = layout.for_screen(blocks, sides) end
   r.tables = list.present { result.annotate(layout.by_side(blocks, sides), c), c.agreement and agreement_table(c) }
   r.legend = list.present(list.flat { c.agreement and c.all_valid and describe_agreement(c) or {},
-    { result.legend({ c }, r.tables, winner), cut } })
+    list.present { result.legend({ c }, r.tables, winner), method.assumptions { c } or false, cut or false,
+      is_brief and by_node.differ(sides) and BY_NODE_HINT } })
   return r
 end
 

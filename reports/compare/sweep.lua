@@ -151,7 +151,8 @@ function sweep.result(s, winner, is_brief)
   end
   return tables, list.flat { sweep.knees(s), list.present {
     s.curves[1] and "The knee has the highest ratio of throughput to p50. Finer steps can move it and the peak.",
-    (has_lines and "Times are in ms. " or "") .. result.legend(s.points, tables, winner), cut, advise_clients(s) } }
+    (has_lines and "Times are in ms. " or "") .. result.legend(s.points, tables, winner),
+    method.assumptions(s.points) or false, cut or false, advise_clients(s) } }
 end
 
 function sweep.whole_runs(s)

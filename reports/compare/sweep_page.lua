@@ -1,4 +1,4 @@
--- The page of a sweep: its tables, their curves, and the other figures on request.
+-- The page of a sweep: its curves, their tables, and the other figures on request.
 local axis = require "reports.axis"
 local chart = require "reports.chart"
 local figure = require "reports.table.figure"
@@ -124,6 +124,7 @@ function sweep_page.write(s)
   for number, row in ipairs(sweep.rows(s)) do row.number = number - 1 end
   local tables, legend = sweep.result(s, "Bold type")
   local is_numeric, others = math.type(s.points[1].parameters[s.sweep[1]]), other_charts(s)
+  local rows = is_numeric and table_charts(s, tables)
   local loads = list.flat(list.map(s.curves[1] and { "latency_p50", "latency_p99" }, function(metric)
     local row = figure.row(list.flat(list.pluck(s.points, "targets")), metric)
     return row and charts_of(s, row, true)
@@ -133,12 +134,12 @@ function sweep_page.write(s)
     about = { s.scenario, s.points[1].world .. " world" },
     headline = ("%s on %s, by %s"):format(s.scenario, figure.names(s.points[1].targets), text.list(s.sweep)),
     command = s.again,
-    page.section { id = "glance", show.html(tables, legend), page.notes(method.other_notes(s)) },
     is_numeric and page.section {
-      id = "main", title = "Curves", chart.grid(loads, "cards fitted"),
-      chart.grid(table_charts(s, tables), "cards small"),
-      page.notes { explain_marks(s) },
+      id = "main", chart.grid(loads, "cards fitted"), not loads[1] and chart.grid(rows, "cards small"),
+      page.notes { explain_marks(s), method.assumptions(s.points) },
     },
+    page.section { id = "glance", show.html(tables, legend), page.notes(method.other_notes(s)) },
+    loads[1] and page.section { id = "rows", title = "Each row as a curve", chart.grid(rows, "cards small") },
     page.folded {
       id = "figures", title = "All metrics", note = "of whole runs", is_numeric and chart.grid(others, "cards small"),
       show.html(sweep.whole_runs(s)),

@@ -48,7 +48,7 @@ end
 
 function terminal.whole(c)
   local r = result.of(c, "<")
-  table.insert(r.tables, terminal.whole_runs(c.targets))
+  r.tables = list.flat { r.tables, { r.by_node }, { terminal.whole_runs(c.targets) } }
   list.map(r.tables, add_ranges)
   table.insert(r.legend, c.seeds_count > 1 and "The range of each target's runs follows the medians.")
   return text.lines(list.flat { { result.verdicts { c } .. "." }, list.map(method.describe(c), text.wrap),

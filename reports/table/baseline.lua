@@ -2,7 +2,8 @@
 --
 -- harness/search/suite/baseline.c makes the `changes` that these functions get. They have the test's `name`, `verdict`
 -- and number of `runs`, the `tolerance`, the baseline's deadline as `late_after_ms`, the titles of the blocks that were
--- too `rare`, and `rows`. They may have lines of `notes`, and the `command` that shows a typical run.
+-- too `rare`, and `rows`. They may have lines of `notes`, the `command` that shows a typical run, and
+-- the `link` and `sync` times that are `assumed` for real programs.
 --
 -- A row is named like a cell of `table-json`. It may have the medians `before` and `now`, and a `state`: "regression",
 -- "better", or a key of DOUBTS. `unreadable` counts the values in the file that are not numbers.
@@ -69,7 +70,8 @@ end
 local function legend_of(c)
   local rare = #c.rare > RARE_NAMED_MAX and text.plural(#c.rare, "kind") .. " of fault"
     or text.list(list.map(c.rare, function(title) return '"' .. title .. '"' end))
-  return {
+  return list.present {
+    c.rows[1] and c.assumed and text.simulated_speed("the servers", c.assumed.link, c.assumed.sync) or false,
     c.rows[1] and ("Medians of %s. --tolerance allows %d %% more time, downtime or late requests."):format(
       text.plural(c.runs, "run"), c.tolerance),
     c.rare[1] and ("Too few runs had %s for a comparison of its own."):format(rare),

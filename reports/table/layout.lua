@@ -58,7 +58,9 @@ function layout.label(row, sides)
   return layout.name(row, sides) .. (row.metric ~= "limit" and row.unit ~= "" and ", " .. row.unit or "")
 end
 
-function layout.title(block) return (block.kind == "region" and "whole run, clients in " or "") .. block.block end
+function layout.title(block)
+  return (block.kind == "region" and "whole run, clients in " or "") .. (block.label or block.block)
+end
 
 -- A side without roles has one block for each kind of fault. It fills the rows of that kind for all roles.
 local function cells_of(sides)
@@ -80,7 +82,7 @@ function layout.blocks(sides)
   local blocks = list.map(groups, function(cells)
     local rows = list.pluck(list.groups(cells, function(cell) return cell.id end), 1)
     return { kind = rows[1].kind, block = rows[1].block, name = rows[1].name, from = rows[1].from,
-      start = list.spread(list.pluck(cells, "start")), line = list.pluck(cells, "line")[1],
+      label = rows[1].label, start = list.spread(list.pluck(cells, "start")), line = list.pluck(cells, "line")[1],
       rows = list.sorted(rows, function(row) return METRICS[row.metric][1] end) }
   end)
   return list.sorted(list.sorted(blocks, function(b) return b.start end), function(b) return KIND_ORDER[b.kind] end)

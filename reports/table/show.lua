@@ -1,9 +1,10 @@
 -- Shows tables of results, in a terminal and on a page. Both get the same tables, and number their footnotes together.
 --
--- A table has `columns` and `blocks`, and may have a `title`, a `corner` above its labels, and `notes`.
+-- A table has `columns` and `blocks`, and may have a `title`, a `corner` above its labels, and `notes`. With
+-- `prefers_one_part`, a terminal gives long labels lines of their own if all columns then fit side by side.
 --   a column  has a name, and may have a word `over` it and the number of a `colour`
 --   a block   has rows, and may have a title, a `link`, the `line` of the scenario, and `notes`
---   a row     has a label and its `cells`, and may have a `remark`, a `link`, and `notes`
+--   a row     has a label and its `cells`, and may have a `remark`, a `link`, `notes`, and `is_part` of the row above
 --   a cell    has a text, and may have a `share` for its bar, a `range`, `notes`, `is_best`, `is_doubted` and `is_bad`
 -- Notes are sentences. Each becomes one footnote, however often it occurs.
 local native = require "native"
@@ -14,7 +15,9 @@ local page = require "reports.page"
 local text = require "reports.text"
 
 local LABEL_COLUMNS_MAX = 44 -- a longer label gets a line of its own
+local LABEL_COLUMNS_MIN = 21
 local GAP = "  "
+local PART_INDENT = (" "):rep(7) -- as wide as the time with which the label of a fault begins
 
 local show = {}
 
@@ -93,24 +96,32 @@ end
 -- The columns that do not fit go into further parts, which repeat the labels.
 local function table_lines(t)
   for _, block in ipairs(t.blocks) do
-    for _, row in ipairs(block.rows) do row.indented = (block.title and GAP or "") .. text.one_line(row.label) end
+    for _, row in ipairs(block.rows) do
+      row.indented = (block.title and GAP or "") .. (row.is_part and PART_INDENT or "") .. text.one_line(row.label)
+    end
   end
   local rows = all_rows(t)
+  local columns = list.map(t.columns, function(column, i)
+    return column_texts(column, list.map(rows, function(row) return row.cells[i] end))
+  end)
+  local space = native.columns - widest(list.pluck(rows, "references")) - #GAP
+  local spare = space - list.sum(list.map(columns, function(texts) return #GAP + text.width(texts[1]) end))
+  local most = math.min(LABEL_COLUMNS_MAX, native.columns // 2)
+  if t.prefers_one_part and spare >= LABEL_COLUMNS_MIN then most = math.min(most, spare) end
   local label_width = widest(list.filter({ t.corner or "", table.unpack(list.pluck(rows, "indented")) }, function(label)
-    return text.width(label) <= math.min(LABEL_COLUMNS_MAX, native.columns // 2)
+    return text.width(label) <= most
   end))
-  local room = native.columns - label_width - widest(list.pluck(rows, "references")) - #GAP
+  local room = space - label_width
 
   local parts, used = {}, math.huge
-  for i, column in ipairs(t.columns) do
-    local texts = column_texts(column, list.map(rows, function(row) return row.cells[i] end))
+  for _, texts in ipairs(columns) do
     used = used + #GAP + text.width(texts[1])
     if used > room then parts[#parts + 1], used = {}, #GAP + text.width(texts[1]) end
     table.insert(parts[#parts], texts)
   end
-  return list.flat(list.map(parts, function(columns, i)
+  return list.flat(list.map(parts, function(part, i)
     return list.flat { { "", i == 1 and t.title ~= nil and text.wrap(text.one_line(t.title)) },
-      part_lines(t, columns, label_width, i == #parts) }
+      part_lines(t, part, label_width, i == #parts) }
   end))
 end
 
@@ -151,7 +162,7 @@ local function table_html(t)
       block.title and html.tr(html.th { class = "block", colspan = #heads + 1, named(block, block.title),
         block.line and html.small { " ", html.a { href = "#line" .. block.line, "line ", block.line } } }),
       list.map(block.rows, function(row)
-        local label = html.td { class = "k", named(row, row.label),
+        local label = html.td { class = row.is_part and "k part" or "k", named(row, row.label),
           row.remark and html.small { html.br {}, row.remark } }
         return { html.tr { label, list.map(row.cells, function(c, i) return cell_html(c, t.columns[i]) end) }, "\n" }
       end),

@@ -59,7 +59,7 @@ static const char *blocks(bool lists_faults) {
     uint64_t requests = 0;
     *text = 0;
     for (const struct result_block *b = m.blocks; b < m.blocks + m.blocks_count; b++) {
-        string_append(text, sizeof text, "%s%s: %lu", *text ? "; " : "", b->title, b->requests);
+        string_append(text, sizeof text, "%s%s: %lu", *text ? "; " : "", *b->label ? b->label : b->title, b->requests);
         requests += b->requests;
     }
     assert_int_equal(requests, h->count);
@@ -121,7 +121,8 @@ static void a_block_has_the_roles_that_its_nodes_had(void **state) {
     assert_string_equal(blocks(false), "no fault: 540; kill, leader: 20; kill, follower: 10; pause, 2 followers: 10; "
                                        "pause, all nodes: 10; isolate, leader: 10");
     assert_string_equal(m.blocks[1].name, "kill");
-    assert_non_null(strstr(blocks(true), "kill, leader n1: 10; kill, follower n1: 10; kill, leader n2: 10"));
+    assert_non_null(
+        strstr(blocks(true), "n1 killed (the leader): 10; n1 killed (a follower): 10; n2 killed (the leader): 10"));
 }
 
 static void each_service_has_its_own_blocks_and_leader(void **state) {
@@ -130,7 +131,39 @@ static void each_service_has_its_own_blocks_and_leader(void **state) {
     fault("kill", 1, 10000, 11000);
     fault("kill", 8, 20000, 21000);
     fault("kill", 2 | 8, 30000, 31000);
-    assert_non_null(strstr(blocks(false), "no fault: 570; kill, db leader: 10; kill, app: 10; kill, 2 "));
+    assert_string_equal(blocks(false),
+                        "no fault: 570; kill, db leader: 10; kill, app: 10; kill, db follower and app: 10");
+    assert_string_equal(m.blocks[3].former_title, "kill, 2 followers");
+}
+
+static void a_node_of_a_service_without_roles_is_no_follower(void **state) {
+    node_names_use(&(struct services){{{"db", 1}, {"app", 2 | 4 | 8 | 16}}, 2});
+    elect(0, 100);
+    fault("lost replies", 0, 10000, 11000)->links[0] = 2;
+    fault("pause", 4, 20000, 21000);
+    assert_string_equal(blocks(true), "no fault: 580; lost replies from db to app-1: 10; app-2 paused: 10");
+    assert_string_equal(blocks(false), "no fault: 580; lost replies from db to app: 10; pause, app: 10");
+    assert_string_equal(m.blocks[1].former_title, "lost replies, leader and 1 follower");
+}
+
+static void a_fault_on_one_node_divides_its_requests(void **state) {
+    fault("disk slow", 2, 10000, 20000);
+    fault("pause", 2 | 4, 30000, 40000);
+    for (uint32_t op = 100; op < 200; op++) latency_ms[op] = op % 5 == 1 || op == 100 ? 40 : 2;
+    blocks(false);
+    for (uint32_t op = 0; op < h->count; op++) {
+        if (op == 100) history_add_try(h, (struct try_record){h->invoke_ns[op], h->invoke_ns[op], op, 1, TRY_TIMEOUT});
+        history_add_try(h,
+                        (struct try_record){h->invoke_ns[op], h->complete_ns[op], op, (uint8_t)(op % 5), TRY_ANSWERED});
+    }
+
+    blocks(false);
+    const struct block_part *node = &m.blocks[1].parts[TO_NODE_OF_FAULT], *others = &m.blocks[1].parts[TO_OTHER_NODES];
+    assert_int_equal(node->requests, 21); /* one of them was answered elsewhere */
+    assert_int_equal(node->latencies[0].p50.ns, 40 * MS);
+    assert_int_equal(others->requests, 79);
+    assert_int_equal(others->latencies[0].p99.ns, 2 * MS);
+    assert_int_equal(m.blocks[2].parts[TO_OTHER_NODES].requests, 0);
 }
 
 static void faults_that_do_not_fit_share_a_block(void **state) {
@@ -152,6 +185,8 @@ int main(void) {
         TEST(a_request_in_flight_belongs_to_the_fault_that_it_meets),
         TEST(a_block_has_the_roles_that_its_nodes_had),
         TEST(each_service_has_its_own_blocks_and_leader),
+        TEST(a_node_of_a_service_without_roles_is_no_follower),
+        TEST(a_fault_on_one_node_divides_its_requests),
         TEST(faults_that_do_not_fit_share_a_block),
     };
     return cmocka_run_group_tests(tests, nullptr, nullptr);

@@ -44,10 +44,10 @@ expect_same "show has the percentiles of the report" "$(awk '$1 == "write" {prin
 expect "the plotted p99 counts requests without an answer" \
     between "$(awk 'NF == 3 && $1 > 30 && $1 < 40 {print $3}' store/*/latency.dat | sort -g | tail -1)" 5000 11000
 expect_same "a follower is not called the leader, nor a rate a closed loop" \
-    "$(count 'was the leader\|closed loop' "$latency_page")" 0
+    "$(count 'the leader)\|closed loop' "$latency_page")" 0
 
 reports leader-isolation --time 20
-expect_says "a fault that hit the leader says so" "$latency_page" '(n[1-5]) cut off \(\1 was the leader\)'
+expect_says "a fault that hit the leader says so" "$latency_page" 'n[1-5] cut off \(the leader\)'
 expect_says "the page has the terminal's availability" "$latency_page" \
     " availability $(grep -Po '^Availability: \K[0-9.]+ %' out.txt || echo none)"
 expect_says "and its failover" "$latency_page" \

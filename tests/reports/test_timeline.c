@@ -47,6 +47,8 @@ static void faults_are_named_as_a_person_would(void **state) {
         {"kill #3", nullptr, "", 6, {}, "n2 n3 killed"},
         {"power loss", "n1 n2 n3 n4 n5", "keep 30%", 0x1f, {}, "all nodes lost power"},
         {"disk stall", "n1", "stall 0.2 s", 1, {}, "disk stall on n1"},
+        {"loss #1", "", "loss 100%", 0, {2}, "packet loss from n1 to n2"},
+        {"disk #1", "n2", "write_errors 50%, delay 1 s", 2, {}, "disk write errors on n2"},
         {"partition", "n1 | n2 n3", "", 0, {}, "partition: n1 | n2 n3"}, /* as an earlier release stored it */
     };
     struct fixture *f = *state;

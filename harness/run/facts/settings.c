@@ -143,6 +143,7 @@ void collect_settings(const struct runner *r, struct facts *f) {
         .latency_ns = w->latency_ns,
         .jitter_ns = w->jitter_ns,
         .sync_ns = w->sync_min_ns,
+        .sync_max_ns = w->sync_max_ns,
         .bandwidth = w->bandwidth,
         .message_bytes = w->message_bytes,
     };

@@ -142,6 +142,7 @@ void collect_setup(const struct runner *r, struct facts *f) {
     const struct node_mistake *m = &r->world->activity.mistake;
     f->setup = (struct setup_facts){
         .time_ns = r->time_ns,
+        .scenario_time_ns = r->scenario->time_ns,
         .interrupted_ns = r->interrupted_ns ? r->interrupted_ns
                           : r->stopped_ns   ? r->stopped_ns
                                             : r->failed_fast_ns,

@@ -80,6 +80,7 @@ static const struct field settings_fields[] = {
     {FIELD(settings_facts, latency_ns, AS_INTEGER)},
     {FIELD(settings_facts, jitter_ns, AS_INTEGER)},
     {FIELD(settings_facts, sync_ns, AS_INTEGER)},
+    {FIELD(settings_facts, sync_max_ns, AS_INTEGER)},
     {FIELD(settings_facts, bandwidth, AS_INTEGER)},
     {FIELD(settings_facts, message_bytes, AS_INTEGER)},
     {FIELD_LIST(settings_facts, unapplied, unapplied_count, AS_OBJECT), unapplied_fields},
@@ -129,6 +130,7 @@ static const struct field store_fields[] = {
 };
 const struct field setup_facts_fields[] = {
     {FIELD(setup_facts, time_ns, AS_INTEGER)},
+    {FIELD(setup_facts, scenario_time_ns, AS_INTEGER)},
     {FIELD(setup_facts, interrupted_ns, AS_INTEGER)},
     {FIELD(setup_facts, shortage, AS_STRING)},
     {FIELD(setup_facts, list_elements_max, AS_INTEGER)},

@@ -377,9 +377,27 @@ static void name_cause(const struct history *h, const struct scenario_check *k, 
 static void note_unreachable_limit(const struct judge *j, uint64_t limit_ns, struct check_result *out) {
     if (j->tolerates_slowness && !j->facts->nemeses.log.nemeses_count) return; /* a sweep shortens such runs */
     if (!limit_ns || limit_ns < j->facts->setup.time_ns || out->verdict == VERDICT_INVALID) return;
+    if (limit_ns < j->facts->setup.scenario_time_ns) { /* the limit suits the scenario, and --time has cut that short */
+        result_caveat(out, "the run was shorter than this limit");
+        return;
+    }
     result_note(out, NOTE_UNREACHABLE_LIMIT,
                 "a run of %g s cannot exceed a limit of %g seconds; write %g if you meant milliseconds",
                 ns_to_seconds(j->facts->setup.time_ns), ns_to_seconds(limit_ns), (double)limit_ns / 1e12);
+}
+
+/* The simulated kernel charges a real program no time for its work, so its speed shows only what it waits for. */
+static void name_assumed_times(const struct facts *f, const struct scenario_check *k, struct check_result *out) {
+    const struct settings_facts *s = &f->setup.settings;
+    bool is_of_speed = is_latency_check(k) || (k->kind == CHECK_SERVICE && k->service.kind == SERVICE_THROUGHPUT);
+    if (!is_of_speed || !out->measured.unit || f->setup.target.bundled || f->setup.machine.real_time) return;
+    if (!s->sync_max_ns && s->sync_ns) return; /* older facts lack it */
+
+    char links[64] = "the regions' round trips";
+    if (!f->service.regions.count) snprintf(links, sizeof links, "links of %g ms", (double)s->latency_ns / 1e6);
+    result_caveat(
+        out, "CPU time is not modelled: this assumes %s and syncs of up to %g ms; for a capacity, use --world local",
+        links, (double)s->sync_max_ns / 1e6);
 }
 
 static void note_closed_loop(const struct judge *j, const struct scenario_check *k, struct check_result *out) {
@@ -408,6 +426,7 @@ struct check_result scenario_check_judge(const struct judge *j, const struct sce
     promises_review(j, k, &out);
     note_unreachable_limit(j, k->service.limit_ns, &out);
     note_closed_loop(j, k, &out);
+    name_assumed_times(j->facts, k, &out);
     if (out.verdict == VERDICT_INVALID && !*out.cause) name_cause(j->facts->history, k, &out);
     return out;
 }

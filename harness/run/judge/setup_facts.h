@@ -32,7 +32,7 @@ struct settings_facts {
     size_t unapplied_count;
     const char *error;  /* why the target file could not say which timeouts it applies, or NULL */
     bool pinned_by_set; /* --set has pinned the clients of a written scenario */
-    uint64_t election_timeout_ns, heartbeat_ns, latency_ns, jitter_ns, sync_ns;
+    uint64_t election_timeout_ns, heartbeat_ns, latency_ns, jitter_ns, sync_ns, sync_max_ns;
     uint64_t bandwidth, message_bytes; /* in bytes per second, 0 if unlimited; the size of the largest message */
 };
 
@@ -91,6 +91,7 @@ struct setup_facts {
     size_t lua_results_count;
 
     uint64_t time_ns;                       /* the planned length of the main phase */
+    uint64_t scenario_time_ns;              /* the length that --time has replaced, or else the same */
     uint64_t interrupted_ns;                /* when the run ended early, or 0 */
     const char *shortage;                   /* says why, unless the user or --fail-fast ended it; or is NULL */
     bool serves_without_faults;             /* the run served nothing, but its seed does if the faults are left out */

@@ -408,11 +408,11 @@ static json_t *around_json(const struct measured *m) {
     for (const struct around_faults *a = m->around; a < m->around + m->around_count; a++) {
         json_t *bins = json_array(), *name = json_text(a->name);
         for (uint32_t i = 0; i < AROUND_BINS; i++) {
-            double from = (double)around_edge_ms(i) / 1000, to = (double)around_edge_ms(i + 1) / 1000;
             if (!a->faults[i]) continue;
-            json_t *ms = a->requests[i] ? json_real((double)a->latency_us[i] / 1000 / (double)a->requests[i]) : nullptr;
-            json_array_append_new(
-                bins, json_pack("[f, f, o*]", (from + to) / 2, (double)a->answers[i] / a->faults[i] / (to - from), ms));
+            json_array_append_new(bins,
+                                  json_pack("[I, I, i, I, I, I]", (json_int_t)around_bin_at(i).from_ms,
+                                            (json_int_t)around_bin_at(i).to_ms, a->faults[i], (json_int_t)a->answers[i],
+                                            (json_int_t)a->requests[i], (json_int_t)a->latency_us[i]));
         }
         json_object_set_new(kinds, json_string_value(name), bins);
         json_decref(name);
@@ -420,12 +420,11 @@ static json_t *around_json(const struct measured *m) {
     return kinds;
 }
 
+/* Leaves out a shorter last bin, whose rate would vary more than the others. */
 static json_t *rates_json(const struct measured *m) {
     json_t *rates = json_array();
-    for (uint32_t bin = 0; bin < m->bins_count; bin++) {
-        uint64_t width_ns = MIN(m->bin_ns, m->main_ns - bin * m->bin_ns);
-        json_array_append_new(rates, json_real(m->bins[bin] * 1e9 / (double)width_ns));
-    }
+    for (uint32_t bin = 0; bin < m->bins_count && (bin + 1) * m->bin_ns <= m->main_ns; bin++)
+        json_array_append_new(rates, json_real(m->bins[bin] * 1e9 / (double)m->bin_ns));
     return rates;
 }
 
@@ -500,12 +499,13 @@ static json_t *target_json(const struct compare *k, uint32_t number, const struc
                            bool with_details) {
     const struct compared_target *t = &k->comparison.targets[number];
     const struct target_runs *s = &k->sides[number];
-    json_t *figures = json_array(), *runs = json_array(), *column = json_object();
+    json_t *figures = json_array(), *runs = json_array(), *column = json_object(), *by_node = json_object();
     for (uint32_t i = 0; i < count; i++) json_array_append_new(figures, spread_json(&rows[i], t));
     for (uint32_t i = 0; i < t->runs_count; i++) {
         const struct shared_result *r = &k->results[i * k->sides_count + number];
         if (r->elsewhere) continue;
         if (t->runs[i].done) column_add_run(column, &r->measured);
+        if (t->runs[i].done) column_add_by_node(by_node, &r->measured);
         json_t *run = run_json(&t->runs[i], &r->report, with_details ? rows : nullptr, count);
         if (*r->report.run) json_object_set_new(run, "open", opening_command(k, r->report.run));
         json_array_append_new(runs, run);
@@ -515,8 +515,10 @@ static json_t *target_json(const struct compare *k, uint32_t number, const struc
                           json_text_or_null(s->mutant), "verdicts", "valid", t->valid, "invalid", t->invalid, "unknown",
                           t->unknown, "none", t->broken, "slow", t->slow ? json_integer(t->slow) : nullptr, "table",
                           column_finish(column), "figures", figures, "runs", runs);
-    return with_unprinted(o, json_pack("{s:i, s:b, s:b, s:o*}", "not_valid", compare_not_valid(t), "overloaded",
-                                       target_is_overloaded(t), "has_full_load",
+    json_object_set_new(o, "by_node", column_finish(by_node));
+    return with_unprinted(o, json_pack("{s:b, s:i, s:b, s:b, s:o*}", "simulated_time",
+                                       !world_is_real_time(s->options.world), "not_valid", compare_not_valid(t),
+                                       "overloaded", target_is_overloaded(t), "has_full_load",
                                        t->runs->measured->clients >= FULL_LOAD_CLIENTS, "latencies",
                                        k->sweep ? nullptr : latencies_json(t)));
 }
@@ -535,11 +537,11 @@ static json_t *target_json(const struct compare *k, uint32_t number, const struc
  *| @option conclusions string[] -- a sentence for each [winner](comparisons.md#winners), the footnotes, and the advice
  *| @option agreement object = absent -- with `--worlds`: the compared medians (`cells`), how many are `agreeing`, the
  *|   number of `differing_pairs` of targets, and the pairs that the worlds rank differently (`reversals`)
- *| @option targets object[] -- each target's verdicts, its column of the `table` (see `table-json`), its `figures` (the
- *|   metrics of whole runs, with quartiles and `marks`), and its `runs`. Each run has `figures`, `settings`, `faults`,
- *|   `closed_loop`, and the command `replay` that runs its seed again. A run with too few clients also has
- *|   `clients_needed`. If no run of a target has a metric, its `median`, `min`, `q1`, `q3` and `max` are `null`. With
- *|   regions, a run's `leader_region` is the one that led longest
+ *| @option targets object[] -- each target's verdicts, its columns `table` and `by_node` (see `table-json`), its
+ *|   `figures` (the metrics of whole runs, with quartiles and `marks`), and its `runs`. Each run has `figures`,
+ *|   `settings`, `faults`, `closed_loop`, and the command `replay` that runs its seed again. A run with too few clients
+ *|   also has `clients_needed`. If no run of a target has a metric, its `median`, `min`, `q1`, `q3` and `max` are
+ *|   `null`. With regions, a run's `leader_region` is the one that led longest
  *| @option notes object[] = absent -- the notes of all runs, as in `notes-json`; a sweep has them for all its points
  *| @option shards object = absent -- the [problems that a merge found](hunts.md#shards)
  *| @option version string -- the release of harrow */

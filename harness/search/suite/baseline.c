@@ -236,6 +236,8 @@ static json_t *cells_to_record(json_t *column) {
         json_t *row = row_of_cell(cell), *values = json_object_get(json_object_get(cell, UNPRINTED), "values");
         for (size_t k = 0; k < json_array_size(values); k++)
             add_value(row, "values", json_real_value(json_array_get(values, k)));
+        json_t *former = json_object_get(json_object_get(cell, UNPRINTED), "former");
+        if (former) json_object_set_new_nocheck(row, UNPRINTED, json_pack("{s:O}", "former", former));
         json_array_append_new(kept, row);
     }
     json_decref(all);
@@ -406,6 +408,30 @@ static const json_t *find_cell(const json_t *cells, const json_t *row) {
         if (same == 4) return json_array_get(cells, i);
     }
     return nullptr;
+}
+
+/* Returns the present title of a recorded block. It has changed if 0.8.0 recorded a fault of several services. A block
+ * that is now two keeps its title, and then counts as rare. */
+static const char *present_title(const json_t *cells, const char *recorded) {
+    const char *title = nullptr;
+    for (size_t i = 0; i < json_array_size(cells); i++) {
+        const json_t *cell = json_array_get(cells, i);
+        if (!has_text(json_object_get(cell, UNPRINTED), "former", recorded) && !has_text(cell, "block", recorded))
+            continue;
+        if (title && !has_text(cell, "block", title)) return recorded;
+        title = json_text_at(cell, "block");
+    }
+    return title ? title : recorded;
+}
+
+static json_t *with_present_titles(const json_t *known, const json_t *cells) {
+    size_t i;
+    json_t *cell, *copy = json_deep_copy(known);
+    json_array_foreach(json_object_get(copy, "table"), i, cell) {
+        if (*json_text_at(cell, "block"))
+            json_object_set_new(cell, "block", json_text(present_title(cells, json_text_at(cell, "block"))));
+    }
+    return copy;
 }
 
 /* Returns false if the cell is too rare to be compared. */
@@ -597,6 +623,13 @@ static void compare_test(struct suite *s, struct test *t, const json_t *known) {
     t->changes = json_pack("{s:o, s:I, s:f, s:i, s:i, s:[], s:[]}", "name", result_text(t->name), "tolerance",
                            (json_int_t)s->tolerance_percent, "late_after_ms", (double)deadline_ns / 1e6, "runs",
                            runs_of(t->figures), "runs_min", RANK_VALUES_MIN, "rows", "rare");
+    const struct measured *first = t->metrics;
+    if (first->third_party && !world_is_real_time(t->options.world))
+        json_object_set_new(
+            t->changes, "assumed",
+            json_pack("{s:o*, s:o}", "link",
+                      *first->settings[COMPARED_LINKS] ? json_text(first->settings[COMPARED_LINKS]) : nullptr, "sync",
+                      json_text(first->settings[COMPARED_SYNC])));
     compare_figures(&c);
     json_object_set_new(t->changes, "verdict", json_string(verdict_name(t->baseline)));
 
@@ -646,7 +679,9 @@ static void compare_or_record_test(struct suite *s, struct test *t, const char *
         s->outdated++;
         name_uncompared(known, t);
     } else if (known && valid) {
-        compare_test(s, t, known);
+        json_t *renamed = with_present_titles(known, t->cells);
+        compare_test(s, t, renamed);
+        json_decref(renamed);
     } else if (!valid || !json_object_size(t->figures)) {
         t->uncompared = true;
         buffer_printf(&t->compared, "nothing was compared: no valid run has measured a metric\n");

@@ -63,11 +63,12 @@ LUA
 run run disk.lua --seed 1 --no-report
 run report --latency last
 expect_said "a latency report has a line for each fault" 0 \
-    '^6.0 s  disk slow, follower n.( +[1-4]\.[0-9]+){4} +0 +100 %' \
-    '^17.0 s  disk slow, leader n.( +[1-4]\.[0-9]+){4} +0 +100 %' '^28.0 s  disk slow, 2 followers .* 12[0-9] +16[0-9] '
+    '^6.0 s  disk slow on n. \(a follower\)( +[1-4]\.[0-9]+){4} +0 +100 %' \
+    '^17.0 s  disk slow on n. \(the leader\)( +[1-4]\.[0-9]+){4} +0 +100 %' \
+    '^28.0 s  disk slow on n. n. \(followers\) .* 12[0-9] +16[0-9] '
 run report --latency last --verbose
 expect_said "before and after reach into neither the start nor the next fault" 0 \
-    '^6.0 s  disk slow on n. +3\.96 +4\.21 +3\.9' '^17.0 s .* leader\) +3\.9[0-9] +4\.33 +3\.91'
+    '^6.0 s  disk slow on n. \(a follower\) +3\.96 +4\.21 +3\.9' '^17.0 s .* leader\) +3\.9[0-9] +4\.33 +3\.91'
 expect_same "answers in bursts are one slow period" \
     "$(grep -E '^[0-9]+\.[0-9]{3} s ' out.txt | xargs | cut -d ' ' -f 1,6-)" '28.021 slow: answers came in bursts'
 # With a higher rate, the same fault gives 85.7 %.
@@ -81,7 +82,7 @@ elif can "a slow disk does not seem to help etcd" programs; then
     run run short.lua --seed 1 --target etcd --no-report --set rate=40 --set min_ops=1
     run report --latency last --verbose
     expect_says "a slow disk does not seem to help etcd" "$out" \
-        'was the leader\) +\(?[0-9]\.[0-9]+\)? +\(?[0-9]{3}\)? +\(?[0-9]\.[0-9]+'
+        '\(the leader\) +\(?[0-9]\.[0-9]+\)? +\(?[0-9]{3}\)? +\(?[0-9]\.[0-9]+'
 fi
 
 cat >first.lua <<'LUA'

@@ -66,8 +66,9 @@ run compare faults.lua --targets raft:election_timeout=2,epaxos --seeds 1..2
 expect_said "a missed limit has its count and one run" 1 'missed in 2 of 2 runs of raft:' '^The first run that did not'
 run compare faults.lua --targets raft,epaxos --seeds 1..3 --time 1
 expect_said "an unfair comparison shows one run of each target" 1 'raft, seed 1: unknown' '^  and 4 more runs'
-run compare leader-kill --targets raft,epaxos --seeds 1..2
-expect_said "the next command has enough seeds" 0 'takes 4 seeds' '^  harrow compare .* --seeds 1..4 --set clients='
+run compare leader-kill --targets raft,epaxos --seeds 1..2 --set clients=10
+expect_said "the next command has enough seeds" 0 'takes 4 seeds' '^Too few clients\. .*Run again with:$' \
+    '^  harrow compare .* --seeds 1..4 --set clients='
 
 run hunt calm --seeds 1..2 --time 10
 expect_said "a hunt without faults says so" 0 '^note     no run had a fault'

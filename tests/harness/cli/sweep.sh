@@ -134,7 +134,8 @@ expect "so do too few operations without overload" says "$out" '^NOT A FAIR COMP
 
 echo 'return { nodes = 1, time = 1, workload = register {}, nemesis = function() error("boom") end }' >broken.lua
 sweep broken.lua --targets raft --seeds 1 --sweep rate=20,40 --sweep nodes=1,3 --out broken
-expect_said "runs that break have no table, but their reason" 254 'No run has metrics' 'no run: broken.lua:1: boom'
+expect_said "runs that break have no table, but their reason" 254
+expect_same "and that only once" "$(grep -h 'boom\|not valid' out.txt err.txt)" 'harrow compare: broken.lua:1: boom'
 sweep "${quick[@]}" --set min_ops=0 --set rate=0.001 --sweep x=1..7
 expect_said "runs without operations can be swept" 0 '^All 7 runs are valid'
 

@@ -9,8 +9,9 @@
 
 compare() { run compare "$1" --targets raft,epaxos --seeds 1..4 "${@:2}"; }
 follow() { # PURPOSE: runs the command that the last comparison has advised
-    local words
-    read -ra words <<<"$(sed -n "/^To compare $1/{n;p}" out.txt | xargs)"
+    local words heading="^To compare $1"
+    [ "$1" != "with clients" ] || heading='\. Run again with:$'
+    read -ra words <<<"$(sed -n "/$heading/{n;p}" out.txt | xargs)"
     run "${words[@]:1}"
     expect_status "the command to compare $1 runs" 0
 }

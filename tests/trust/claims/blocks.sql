@@ -10,12 +10,12 @@
 --   surges
 
 CREATE TEMP TABLE all_requests AS
-  SELECT f AS kind, region, round(due_s * 1e9) AS due, round(start_s * 1e9) AS sent, round(end_s * 1e9) AS ended,
+  SELECT op, f AS kind, region, round(due_s * 1e9) AS due, round(start_s * 1e9) AS sent, round(end_s * 1e9) AS ended,
     coalesce(e.latency, round(latency_ms * 1e6)) AS latency, e.op IS NULL AS answered
   FROM v_ops LEFT JOIN estimates e USING (op) LEFT JOIN homes ON client = process % (SELECT count(*) FROM homes)
   WHERE phase = 'main'
   UNION ALL
-  SELECT NULL, home, due, NULL, dropped, latency, FALSE FROM estimates WHERE op IS NULL;
+  SELECT NULL, NULL, home, due, NULL, dropped, latency, FALSE FROM estimates WHERE op IS NULL;
 
 -- A request that still waited for a client at the end is neither in time nor late, unless its deadline had passed.
 CREATE TEMP TABLE requests AS
@@ -49,15 +49,16 @@ CREATE TEMP TABLE causes AS
                        WHEN count(*) = 1 THEN iif(max(leads), 'leader', 'follower')
                        WHEN max(leads)
                          THEN 'leader and ' || (count(*) - 1) || iif(count(*) = 2, ' follower', ' followers')
-                       ELSE count(*) || ' followers' END AS role
+                       ELSE count(*) || ' followers' END AS role,
+      iif(count(*) = 1, min(node), NULL) AS node
     FROM hits GROUP BY fault),
   timed AS (
-    SELECT name || coalesce(', ' || role, '') AS title, round(start_s * 1e9) AS start,
+    SELECT name || coalesce(', ' || role, '') AS title, node, round(start_s * 1e9) AS start,
       coalesce(round(end_s * 1e9), finish) AS stop
     FROM v_faults LEFT JOIN roles USING (fault), run
     UNION ALL
-    SELECT 'surge', start, stop FROM surges)
-  SELECT title, start, iif(stop - start >= 10e6, stop,
+    SELECT 'surge', NULL, start, stop FROM surges)
+  SELECT title, node, start, iif(stop - start >= 10e6, stop,
     min(start + 1e9, coalesce((SELECT min(start) FROM timed WHERE start >= t.start + 10e6), 9e99))) AS stop
   FROM timed t;
 
@@ -67,13 +68,16 @@ CREATE TEMP TABLE edges AS
   gaps AS (SELECT time, time - lag(time, 1, -9e99) OVER (ORDER BY time) AS gap FROM times)
   SELECT time, max(iif(gap >= 10e6, time, NULL)) OVER (ORDER BY time) AS counts_as FROM gaps;
 
--- The main phase, cut wherever the active causes change. `title` is NULL if there are none.
+-- The main phase, cut wherever the active causes change. `title` is NULL if there are none. `node` is the only one
+-- that the only cause hit.
 CREATE TEMP TABLE stretches AS
   WITH cuts AS (SELECT 0 AS start UNION SELECT counts_as FROM edges, run WHERE counts_as < finish)
   SELECT start, lead(start, 1, finish) OVER (ORDER BY start) AS stop,
     (SELECT group_concat(title, ' + ') FROM (
        SELECT title FROM causes c JOIN edges a ON a.time = c.start JOIN edges b ON b.time = c.stop
-       WHERE a.counts_as <= cuts.start AND cuts.start < b.counts_as ORDER BY title)) AS title
+       WHERE a.counts_as <= cuts.start AND cuts.start < b.counts_as ORDER BY title)) AS title,
+    (SELECT iif(count(*) = 1, min(node), NULL) FROM causes c JOIN edges a ON a.time = c.start
+     JOIN edges b ON b.time = c.stop WHERE a.counts_as <= cuts.start AND cuts.start < b.counts_as) AS node
   FROM cuts, run;
 
 CREATE TEMP TABLE slowness AS
@@ -97,21 +101,32 @@ CREATE TEMP TABLE recoveries AS
 -- Each moment of the main phase lies in one period. `since` tells the blocks of single faults apart.
 CREATE TEMP TABLE periods AS
   WITH active AS (
-    SELECT title, iif(has_single_faults, start, NULL) AS since, start, stop FROM stretches, run WHERE title NOT NULL)
+    SELECT title, node, iif(has_single_faults, start, NULL) AS since, start, stop FROM stretches, run
+    WHERE title NOT NULL)
   SELECT iif(title = 'surge', 'surge', 'fault') AS kind, title, since, a.start, coalesce(r.stop, a.stop) AS stop,
-    r.stop - r.start AS recovery
+    r.stop - r.start AS recovery, node
   FROM active a LEFT JOIN recoveries r ON r.start = a.stop
   UNION ALL
-  SELECT 'calm', 'no fault', NULL, coalesce(r.stop, s.start), s.stop, NULL
+  SELECT 'calm', 'no fault', NULL, coalesce(r.stop, s.start), s.stop, NULL, NULL
   FROM stretches s LEFT JOIN recoveries r USING (start) WHERE title IS NULL;
 
--- The blocks of the kinds `region` and `whole` have the same requests again.
-CREATE TEMP TABLE members AS
-  SELECT p.kind, title, since, r.kind AS operation, due, latency, answered, in_time
+CREATE TEMP TABLE placed AS
+  SELECT p.kind, title, since, r.kind AS operation, due, latency, answered, in_time, op, node
   FROM requests r JOIN periods p ON p.rowid = (
     SELECT coalesce(iif(own.kind = 'calm' AND r.due + r.latency > own.stop, next.rowid, NULL), own.rowid)
     FROM periods own LEFT JOIN periods next ON next.start = own.stop AND next.kind != 'calm'
-    WHERE own.start <= r.due AND r.due < own.stop)
+    WHERE own.start <= r.due AND r.due < own.stop);
+
+CREATE TEMP TABLE parts AS
+  SELECT iif(max(t.node = p.node), 'node', 'others') AS kind, title, since, operation, due, latency, answered, in_time
+  FROM placed p JOIN v_tries t USING (op) WHERE p.node NOT NULL GROUP BY op;
+
+-- The two parts of a block, and the blocks of the kinds `region` and `whole`, have the same requests again.
+CREATE TEMP TABLE members AS
+  SELECT kind, title, since, operation, due, latency, answered, in_time FROM placed
+  UNION ALL
+  SELECT p.* FROM parts p JOIN (SELECT title, since FROM parts GROUP BY title, since HAVING count(DISTINCT kind) = 2) b
+    ON (p.title, p.since) IS (b.title, b.since)
   UNION ALL
   SELECT 'region', region, NULL, kind, due, latency, answered, in_time FROM requests WHERE region NOT NULL
   UNION ALL

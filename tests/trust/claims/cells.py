@@ -1,4 +1,4 @@
-"""Computes the cells of stored runs with blocks.sql, and compares them with the key `table` of harrow's JSON.
+"""Computes the cells of stored runs with blocks.sql, and compares them with `table` and `by_node` of harrow's JSON.
 
 The key of a cell is (kind of block, title, start of a single fault in ms, metric, kind of operation).
 """
@@ -67,15 +67,10 @@ def limit_key(check_name, percentile, limit):
 
 
 def key_of(cell):
-    """The title of a single fault also names its nodes, and says if it had no effect."""
     if cell["metric"] == "limit":
         return limit_key(cell["check"], cell.get("percentile"), cell["limit"])
-    title = cell["block"]
-    if "from" in cell:
-        title = re.sub(r",( n\d+){2,}", lambda nodes: f", {nodes[0].count('n')} nodes", title)
-        title = re.sub(r",?( n\d+)+| \(no effect\)", "", title)
     since = round(1000 * cell["from"]) if "from" in cell else None
-    return cell["kind"], title, since, cell["metric"], cell["operation"]
+    return cell["kind"], cell["block"], since, cell["metric"], cell["operation"]
 
 
 def check(table, runs, is_report=False):

@@ -18,6 +18,7 @@ BANDS = {"All operations at the median": "p50", "All operations at the p99": "p9
          "Reads at their median": "read"}
 CHART_RESOLUTION = 0.0015  # the latencies are whole microseconds, and the files have six digits
 PART_NAMES = {"CPU": "cpu", "no free client": "client"}
+AROUND_BINS = [(-2, 2000), (-1, 1000), (2, 100), (10, 500), (30, 2000)]  # until which second they have how many ms
 
 
 def key_of(metric):
@@ -54,6 +55,7 @@ class Comparison:
         self.json, self.names = result, [t["name"] for t in result["targets"]]
         self.reported = {t["name"]: t["runs"] for t in result["targets"]}
         self.tables = {t["name"]: t["table"] for t in result["targets"]}
+        self.by_node = {t["name"]: t["by_node"] for t in result["targets"]}
         self.all_runs = sum(self.reported.values(), [])
         self.marks = {t["name"]: by_key(t["figures"], "marks") for t in result["targets"]}
         self.seeds = len(self.reported[self.names[0]])
@@ -149,13 +151,26 @@ def check_bars(page, c):
                 yield f"{title}: {name} {text}"
 
 
-def around(run, kind, offset, width):
-    """Returns the throughput and the mean latency in a bin that begins this long after each fault of a kind."""
+def around_bin(run, kind, offset, width):
+    """Returns the answers for each fault, and the latencies, in a bin that begins this long after the faults."""
     begins = [f.start_ns + offset for f in run.faults if f.name == kind]
     begins = [begin for begin in begins if run.start <= begin <= run.end - width]
     answers = sum(begin <= a.ended < begin + width for begin in begins for a in run.answers)
     latencies = [r.latency for begin in begins for r in run.counted if begin <= r.due < begin + width]
-    return {"throughput": answers * S / width / len(begins) if begins else None,
+    return answers / len(begins) if begins else None, latencies
+
+
+def around(run, kind, offset, width):
+    """Returns the throughput and the mean latency in an interval. Each of its bins counts the faults that have it."""
+    bins, at = [], offset
+    while at < offset + width:
+        step = MS * next(ms for end, ms in AROUND_BINS if at < end * S)
+        bins.append(around_bin(run, kind, at, step))
+        at += step
+    if at > offset + width or any(answers is None for answers, _ in bins):
+        return {"throughput": None, "latency": None}
+    latencies = [latency for _, own in bins for latency in own]
+    return {"throughput": sum(answers for answers, _ in bins) * S / width,
             "latency": statistics.fmean(latencies) / MS if latencies else None}
 
 
@@ -165,20 +180,21 @@ def check_fault_charts(c, folder):
         charts = {m: curves(f"{folder}/compare_fault{number}_{m}.dat") for m in ("throughput", "latency")}
         for name in c.names:
             times = [point[0] for point in charts["throughput"][name]]
-            edge, wrong = round((1.5 * times[0] - 0.5 * times[1]) * S), []
+            width, wrong = round((times[1] - times[0]) * S), []
             blur_ms = max(r.blur for run in c.runs[name] for r in run.requests) / MS
             resolution = {"throughput": CHART_RESOLUTION, "latency": CHART_RESOLUTION + blur_ms}
             for time in times:
-                width = 2 * (round(time * S) - edge)  # a point is the middle of its bin, and later bins are wider
-                bins = [around(run, kind, edge, width) for run in c.runs[name]]
-                edge += width
+                if round((time - times[0]) * S) % width:
+                    wrong.append(f"the interval at {time} s has another length")
+                bins = [around(run, kind, round(time * S) - width // 2, width) for run in c.runs[name]]
                 for metric, chart in charts.items():
                     values = [one[metric] for one in bins if one[metric] is not None] or [None]
                     truth = statistics.median(values), min(values), max(values)
                     drawn = next((point[1:4] for point in chart[name] if point[0] == time), [None] * 3)
                     if not all(is_close(a, b, resolution[metric]) for a, b in zip(drawn, truth)):
                         wrong.append(f"{metric} at {time} s is {drawn}, not {truth}")
-            if wrong or not times[0] < 0 < times[-1]:
+            has_before = any(around(run, kind, -width, width)["throughput"] is not None for run in c.runs[name])
+            if wrong or (times[0] < 0) != has_before or times[-1] < 0:
                 yield f"around {kind}, for {name}: {wrong[:1]}"
 
 

@@ -24,7 +24,7 @@ def check_comparison(*arguments):
     sides = [tables.Side(c, name, overloaded=sweep.is_overloaded(c, name)) for name in c.names]
     for side in sides:
         side.rivals = sides
-        yield from cells.check(side.table, side.runs)
+        yield from cells.check(side.table + c.by_node[side.name], side.runs)
     yield from tables.check(page, output, sides)
     yield from tables.check_conclusions(page, c.json["conclusions"], sides)
     yield from check_metrics(c)

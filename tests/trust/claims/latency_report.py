@@ -224,7 +224,7 @@ def check(target, seed, has_limits):
     report = Report(run)
     page = Page(report.folder / "latency.html").root
 
-    yield from cells.check(said["table"], [run], is_report=True)
+    yield from cells.check(said["table"] + said["by_node"], [run], is_report=True)
     yield from tables.check_report(page, output, said)
     yield from check_sentences(output, report, SENTENCES)
     if not re.search(TOTALS, output):

@@ -25,6 +25,7 @@ from reading import Page, split
 
 CLIENTS_MAX = 4096
 FALSE_ALARMS = 1e-4  # of this whole test
+ADVICE = "^To compare with |Run again with: "
 ADVICE_STEPS_MAX = 3  # opening a loop or adding clients can reveal that a timeout matters, too
 SAME_NAMES = {"writes at their median": "write p50, ms", "reads at their median": "read p50, ms",
               "all operations at the median": "latency p50, ms", "all operations at the p99": "latency p99, ms"}
@@ -92,7 +93,7 @@ def check_page(result, page, output):
 def check_advice(result):
     """The sweep that harrow advises for throughput takes too long here; tests/harness/cli/winners.sh runs it."""
     for _ in range(ADVICE_STEPS_MAX):
-        command = next((p.partition(": ")[2] for p in result["conclusions"] if p.startswith("To compare with ")), None)
+        command = next((p.partition(": ")[2] for p in result["conclusions"] if re.search(ADVICE, p)), None)
         if not command:
             break
         counts["advised commands"] += 1
@@ -101,7 +102,7 @@ def check_advice(result):
             if "without any measurable effect" not in run["why"]:  # by chance, a short loss of packets may hit none
                 yield f"{command}: {run['why']}"
     yield from (f"{result['again']}: {p}" for p in result["conclusions"]
-                if re.search("closed loop|^To compare with ", p))
+                if re.search(f"closed loop|{ADVICE}", p))
     for c in (c for target in result["targets"] for c in target["table"]):
         if "~" in c["marks"] or "^" in c["marks"] and c["kind"] == "fault" and "latency" not in c["metric"]:
             yield f"{result['again']}: the clients still decide {c}"

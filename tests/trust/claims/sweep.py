@@ -94,7 +94,7 @@ def check(*arguments):
     sides = [tables.Side(c, name, value, is_overloaded(c, name)) for value, c in s.at.items() for name in s.names]
     for side in sides:
         side.rivals = [other for other in sides if other.c is side.c or len(s.names) == 1 and not has_curves]
-        yield from cells.check(side.table, side.runs)
+        yield from cells.check(side.table + side.c.by_node[side.name], side.runs)
         if any(f.start_ns < run.start for run in side.runs for f in run.faults):
             yield f"the sweep chose a warm-up that hides a fault: {side.c.json['again']}"
     for c in s.points:

@@ -51,7 +51,7 @@ def find(table, title, name):
         titles.append(re.sub(r", (?:(leader and )?(\d+) followers?|leader|follower)",
                              lambda m: f", {int(m[2]) + bool(m[1])} nodes" if m[2] else "", title))
     return next((c for title in titles for c in table if c["metric"] in metrics and c["operation"] == operation
-                 and title == (f"{c['from']:.1f} s " if "from" in c else "") + c["block"]), None)
+                 and title == (f"{c['from']:.1f} s " if "from" in c else "") + c.get("label", c["block"])), None)
 
 
 def is_doubted(cell, table, closed_loop, overloaded=False):
@@ -165,12 +165,17 @@ def check_complete(table, shown):
 
 def check_report(page, output, report):
     table, shown = next(next(page.all("#glance")).all("table")), []
-    for _, title, _, cells in rows_of(table):
+    for _, label, _, cells in rows_of(table):
+        if label.startswith("to "):  # a part of the fault above
+            own = [c for c in report["by_node"]
+                   if label == "to " + (c["node"] if c["kind"] == "node" else "other nodes")]
+        else:
+            own, title = report["table"], label
         for name, text in zip(heads_of(table), cells, strict=True):
-            shown.append(cell := find(report["table"], title, name))
-            doubted = bool(cell) and is_doubted(cell, report["table"], report["closed_loop"])
+            shown.append(cell := find(own, title, name))
+            doubted = bool(cell) and is_doubted(cell, own, report["closed_loop"])
             yield from check_cell(text, cell, doubted, False)
-    yield from check_complete([cell for cell in report["table"] if cell["metric"] != "limit"], shown)
+    yield from check_complete([c for c in report["table"] + report["by_node"] if c["metric"] != "limit"], shown)
     yield from check_terminal(table, output)
 
 

@@ -158,8 +158,8 @@ static uint32_t deciding_clients(const struct timeline *t) {
 
 static void blame_clients(const struct timeline *t, struct check_result *out) {
     result_caveat(out,
-                  "harrow's clients (%u) were busy, and the limit may be met without the wait for them; use more "
-                  "clients unless the system is saturated, or a lower rate",
+                  "harrow's clients (%u) were busy, so requests had to wait for one; use more clients unless the "
+                  "system is saturated, or a lower rate",
                   t->facts->service.clients);
     uint32_t clients = deciding_clients(t);
     if (clients <= SCENARIO_CLIENTS_MAX)
@@ -319,8 +319,8 @@ static void judge_percentile(const struct timeline *t, const struct due_operatio
     if (measurement_verdict(m) != VERDICT_UNKNOWN) return;
     if (p.least_ns > limit.ns) {
         if (!has_unproven_waits(d, limit.ns)) return;
-        result_caveat(out, "that counts operations that failed until the next answer, but nothing shows that a retry "
-                           "would have taken so long; use a higher rate, or select another `operation`");
+        result_caveat(out, "the latency of a failed operation lasts until the next answer, but a retry might have been "
+                           "faster; use a higher rate, or select another `operation`");
         out->reason = "failures hide the latency";
     } else if (p.ns > limit.ns) {
         blame_clients(t, out);
@@ -364,7 +364,7 @@ static uint64_t judge_percentiles(const struct timeline *t, const struct service
     }
 
     result_decide(out, untested, JUDGED(l->count, "operations"));
-    result_caveat(out, "the period was too short, because the verdict depends on operations that its end cut off");
+    result_caveat(out, "the period was too short: too many operations were still open at its end");
     out->reason = NOTHING_CHECKED;
     out->not_exercised = true;
     return left_out;
@@ -688,12 +688,18 @@ static struct outcomes count_outcomes(const struct timeline *t, const struct ser
  * A request that is cut off and never served is left out if its wait so far was ordinary. After a longer wait, it
  * counts as served only for the upper bound. But a request that still waits for a client at the end of the main
  * phase counts only if the system served nothing for its whole timeout. If a later answer shows that, it counts even
- * after an ordinary wait. */
+ * after an ordinary wait.
+ *
+ * A short run of an overloaded system may end before any request has waited for its timeout. So if most requests got no
+ * answer, those that still wait cannot be left out to meet the limit. They count as served only for the upper bound. */
 void judge_success(const struct timeline *t, const struct service_check *k, struct check_result *out) {
     uint64_t start_ns = start_end_ns(t->facts);
     struct spans spans = spans_of(t, k, 0);
     struct outcomes n = count_outcomes(t, k, &spans, start_ns);
     uint64_t all = n.sent + n.dropped + n.overdue;
+    bool hides_most = 2 * n.served < all + n.waiting && all && (double)n.served / (double)all >= k->least;
+    uint64_t queued = hides_most ? n.waiting : 0;
+    all += queued;
     assert(n.hopeless <= n.dropped);
     assert(n.served + n.excused <= n.sent + n.hopeless); /* so the upper bound is at most 1 */
     free(spans.times);
@@ -701,7 +707,7 @@ void judge_success(const struct timeline *t, const struct service_check *k, stru
         result_judged(out, 0, "requests");
         service_not_exercised(out, "no request was sent %s%s", describe_time(k).text, n.early ? BUT_IN_START : "");
     } else {
-        double most = (double)(n.served + n.dropped - n.hopeless + n.excused + n.overdue) / (double)all;
+        double most = (double)(n.served + n.dropped - n.hopeless + n.excused + n.overdue + queued) / (double)all;
         result_decide(
             out, (struct measurement){"fraction", (double)n.served / (double)all, most, k->least, .is_minimum = true},
             JUDGED(all, "requests"));
@@ -710,7 +716,8 @@ void judge_success(const struct timeline *t, const struct service_check *k, stru
         service_describe(out, "%lu of %lu %s %s; the minimum is %.14g %%", n.served, all, what.text,
                          describe_time(k).text, 100 * k->least);
         if (n.dropped) result_caveat(out, "%lu found no free client within the timeout", n.dropped);
-        if (out->verdict == VERDICT_UNKNOWN && n.dropped > n.hopeless + n.starved) blame_clients(t, out);
+        if (queued) result_caveat(out, "%lu still waited for a client at the end", queued);
+        if (out->verdict == VERDICT_UNKNOWN && n.dropped + queued > n.hopeless + n.starved) blame_clients(t, out);
         if (out->verdict == VERDICT_UNKNOWN && n.starved)
             result_caveat(out, "the main phase ended during an outage, before %lu of them were decided", n.starved);
         if (out->verdict == VERDICT_UNKNOWN && n.overdue) {
@@ -724,7 +731,7 @@ void judge_success(const struct timeline *t, const struct service_check *k, stru
     }
     name_start(start_ns, n.early, "requests", out);
     result_left_out(out, n.overtaken, "requests", "still open when a fault began");
-    result_left_out(out, n.waiting, "requests", "still waiting for a client at the end");
+    result_left_out(out, n.waiting - queued, "requests", "still waiting for a client at the end");
     if (n.first_unserved && out->verdict == VERDICT_INVALID) service_name_operation(out, n.first_unserved->op);
     if (out->verdict == VERDICT_INVALID)
         out->diagnosis = locate_misses(t->facts, TROUBLE_UNSERVED, under_way_ns(t->facts), &n.trials);
