@@ -15,7 +15,7 @@
 #include "reports/render.h"
 #include "reports/run/run.h"
 
-#define CHECK_OPS_MAX 100u /* offending operations of one check */
+#define CHECK_OPS_MAX 300u /* of one check; the counterexample of a short history may have all its 256 */
 #define EXAMPLES_MAX 3u    /* operations that stand for an outage */
 #define SECONDS_MAX 1e10   /* a greater time is damaged, even as a date */
 #define ROUNDING_S 1e-5    /* of a time in explanation.json */
@@ -383,7 +383,7 @@ static json_t *cluster_json(const struct run_view *v, const struct logs *logs) {
     put(data, "options", options);
     if (!logs || !can_follow(v)) return data;
     const json_t *culprit = json_array_get(json_object_get(data, "checks"), (size_t)(v->culprit - v->in->checks));
-    put(data, "touches", requests_follow(v, places, logs, json_object_get(culprit, "ops")));
+    put(data, "node_touches", requests_follow(v, places, logs, json_object_get(culprit, "ops")));
     return data;
 }
 

@@ -88,20 +88,35 @@ static json_t *line_text(const char *text) {
     return raw_text(text_or(fields, text));
 }
 
+struct map64 log_routine_patterns(const struct history *h, const struct logs *logs) {
+    struct map64 patterns = {};
+    for (size_t i = 0; i < logs->count && precedes_faults(h, &logs->lines[i]); i++)
+        map64_put(&patterns, log_pattern(&logs->lines[i]), nullptr);
+    return patterns;
+}
+
+static size_t first_line_from(const struct logs *logs, uint64_t time_ns) {
+    size_t low = 0, high = logs->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (logs->lines[middle].time_ns < time_ns)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
 /* Of equally telling lines it takes the last, because a stack trace of Python ends with its message. */
-void log_lines_during(const struct history *h, const struct logs *logs, struct span when, uint8_t node, uint32_t used,
+void log_lines_during(const struct logs *logs, const struct map64 *routine, const struct try_record *t, uint32_t used,
                       json_t *out) {
     const struct log_line *best[TRY_LINES_MAX] = {}; /* of the node, and of those that it uses */
-    struct map64 routine = {};
-    for (const struct log_line *l = logs->lines; l < logs->lines + logs->count && l->time_ns <= when.end_ns; l++) {
-        if (precedes_faults(h, l)) map64_put(&routine, log_pattern(l), nullptr);
-        if (l->time_ns < when.start_ns || l->node >= NODES_MAX || !(used >> l->node & 1)) continue;
-        if (strcmp(l->program, LOG_OF_HARROW) == 0 || map64_get(&routine, log_pattern(l))) continue;
-        const struct log_line **kept = &best[l->node != node];
-        int least = *kept ? telling_words((*kept)->text) : l->node != node;
-        if (telling_words(l->text) >= least) *kept = l;
+    for (size_t i = first_line_from(logs, t->start_ns); i < logs->count && logs->lines[i].time_ns <= t->end_ns; i++) {
+        const struct log_line *l = &logs->lines[i], **kept = &best[l->node != t->node];
+        if (l->node >= NODES_MAX || !(used >> l->node & 1) || strcmp(l->program, LOG_OF_HARROW) == 0) continue;
+        int least = *kept ? telling_words((*kept)->text) : l->node != t->node;
+        if (telling_words(l->text) >= least && !map64_get(routine, log_pattern(l))) *kept = l;
     }
-    map64_free(&routine);
 
     for (size_t i = 0; i < TRY_LINES_MAX; i++)
         if (best[i])

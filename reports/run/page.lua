@@ -12,6 +12,7 @@ local explanation = require "reports.run.explanation"
 local failure = require "reports.run.failure"
 local lanes = require "reports.run.lanes"
 local promise = require "reports.run.promises"
+local requests = require "reports.run.requests"
 local story = require "reports.run.story"
 local timeline = require "reports.run.timeline"
 
@@ -45,6 +46,7 @@ local function prepare(data)
     end
   end
   data.culprit = data.checks[data.culprit]
+  requests.prepare(data, data.culprit)
   data.cluster = lanes.cluster(data)
   data.late, data.late_bands, data.windows_count = lanes.late(data)
   explanation.prepare(data)

@@ -15,8 +15,6 @@
 
 constexpr uint64_t SOON_NS = NS_PER_S;  /* after a request, or before a crash */
 constexpr uint64_t HELD_UP_FACTOR = 10; /* times the median try */
-constexpr size_t SHARES_MAX = 64;       /* each takes a pass over all tries */
-constexpr size_t LOGGED_TRIES_MAX = 12; /* each takes a pass over the log */
 
 /* What a fault did to a request, the most telling first. A request without an answer may be half done, which most bugs
  * need. Next comes the loss of what an answered request had stored. */
@@ -32,14 +30,17 @@ enum how : uint8_t {
     HOW_BEFORE, /* it touched the node of a failure that has no operations */
     HOW_UNTOUCHED,
 };
-static const char *const how_names[] = {"unanswered", "lost_files", "down_soon", "held_up", "cut",
-                                        "down",       "during",     "between",   "before"};
+static const struct {
+    const char *name;
+    int rank; /* the help of `touched` lists the same order */
+} hows[] = {{"unanswered", 1}, {"lost_files", 2}, {"down_soon", 3}, {"held_up", 3}, {"cut", 4},
+            {"down", 5},       {"during", 6},     {"between", 6},   {"before", 1}};
 
-struct touch {
-    enum how how;
-    double distance; /* orders those with the same `how`; less is more telling */
-    uint32_t fault, op;
-    uint32_t down, lost_files; /* masks of the nodes to which the fault did that */
+struct effects {               /* of a fault */
+    uint32_t down, lost_files; /* masks of nodes */
+    struct try_counts {
+        uint32_t all, unanswered, held_up;
+    } during[NODES_MAX]; /* the tries of each node that it touched while they lasted */
 };
 
 struct follower {
@@ -47,9 +48,14 @@ struct follower {
     uint32_t places;
     uint32_t peers[NODES_MAX]; /* the nodes that each uses directly */
     uint32_t used[NODES_MAX];  /* also through others, and the node itself */
-    uint64_t held_up_ns;       /* a longer try was held up */
-    uint64_t last_ns;          /* when the last blamed operation began */
-    struct touch *touches;     /* the most telling one of each fault */
+    uint64_t *lengths;         /* of the answered tries, sorted */
+    size_t answered;
+    uint64_t end_ns;         /* of the run */
+    uint64_t held_up_ns;     /* a longer try was held up */
+    uint64_t last_ns;        /* when the last blamed operation began */
+    struct effects *effects; /* by fault */
+    const struct logs *logs;
+    struct map64 routine_lines;
 };
 
 /* If the world does not see connections, each node may use all of its kind, as those of the bundled protocols do. */
@@ -75,21 +81,23 @@ static void find_effects(struct follower *f) {
         for (uint32_t i = h->faults_count; i-- > 0;) {
             const struct fault_record *fault = &h->faults[i];
             if (!(fault->nodes >> s->node & 1) || fault->start_ns > s->time_ns || fault->end_ns < s->time_ns) continue;
-            *(s->kind == SAMPLE_LOSS ? &f->touches[i].lost_files : &f->touches[i].down) |= 1u << s->node;
+            *(s->kind == SAMPLE_LOSS ? &f->effects[i].lost_files : &f->effects[i].down) |= 1u << s->node;
             break;
         }
     }
 }
 
-static uint64_t median_try_ns(const struct history *h) {
-    uint64_t *lengths = xcalloc(h->tries_count + (size_t)1, sizeof *lengths);
-    size_t count = 0;
+static uint64_t length_ns(const struct try_record *t) {
+    return t->end_ns - t->start_ns;
+}
+
+static void sort_lengths(struct follower *f) {
+    const struct history *h = f->h;
+    f->lengths = xcalloc(h->tries_count + (size_t)1, sizeof *f->lengths);
     for (const struct try_record *t = h->tries; t < h->tries + h->tries_count; t++)
-        if (t->outcome == TRY_ANSWERED) lengths[count++] = t->end_ns - t->start_ns;
-    qsort(lengths, count, sizeof *lengths, order_u64);
-    uint64_t median_ns = lengths[count / 2];
-    free(lengths);
-    return median_ns;
+        if (t->outcome == TRY_ANSWERED) f->lengths[f->answered++] = length_ns(t);
+    qsort(f->lengths, f->answered, sizeof *f->lengths, order_u64);
+    f->held_up_ns = f->answered ? HELD_UP_FACTOR * f->lengths[f->answered / 2] : UINT64_MAX;
 }
 
 static bool is_on_link(const struct fault_record *fault, uint32_t node, uint32_t others) {
@@ -128,16 +136,20 @@ static uint32_t sharing_nodes(const struct follower *f, uint32_t node) {
 static enum how how_during(const struct follower *f, uint32_t fault, const struct try_record *t) {
     const struct fault_record *record = &f->h->faults[fault];
     if (!hits_used(f, record, t->node)) return HOW_UNTOUCHED;
+    /* A try that was held up already owes that to another fault. But one that takes a node down may still end it. */
+    bool is_late = record->start_ns > t->start_ns && record->start_ns - t->start_ns > f->held_up_ns;
+    if (is_late && !f->effects[fault].down) return HOW_DURING;
     if (is_unanswered(t)) return HOW_UNANSWERED;
     if (t->outcome == TRY_REFUSED) return HOW_BETWEEN; /* it had no effect */
-    if (t->end_ns - t->start_ns > f->held_up_ns) return HOW_HELD_UP;
+    if (length_ns(t) > f->held_up_ns) return HOW_HELD_UP;
     return record->cuts && hits_node(f, record, t->node) ? HOW_CUT : HOW_DURING;
 }
 
 static enum how how_after(const struct follower *f, uint32_t fault, const struct try_record *t) {
     const struct fault_record *record = &f->h->faults[fault];
-    const struct touch *effects = &f->touches[fault];
+    const struct effects *effects = &f->effects[fault];
     if (record->start_ns > f->last_ns || t->outcome == TRY_REFUSED) return HOW_UNTOUCHED;
+    if (operation_is_read(f->h, t->op)) return HOW_UNTOUCHED; /* it has stored nothing */
     if (effects->lost_files & f->used[t->node]) return HOW_LOST_FILES;
 
     bool is_soon = record->start_ns - t->end_ns <= SOON_NS;
@@ -150,89 +162,113 @@ static bool took_effect(const struct fault_record *fault) {
     return !fault->is_left_out && (fault->affected || fault->end_ns == UINT64_MAX);
 }
 
-static void keep_if_telling(struct touch *kept, enum how how, double distance, uint32_t op) {
-    if (how > kept->how || (how == kept->how && distance >= kept->distance)) return;
-    kept->how = how;
-    kept->distance = distance;
-    kept->op = op;
+static void count_tries(struct follower *f) {
+    const struct history *h = f->h;
+    uint32_t first = 0; /* the faults before it have ended before all later tries begin */
+    uint64_t longest_ns = 0;
+    for (uint32_t i = 0; i < h->tries_count; i++) longest_ns = MAX(longest_ns, length_ns(&h->tries[i]));
+    for (const struct try_record *t = h->tries; t < h->tries + h->tries_count; t++) {
+        while (first < h->faults_count && h->faults[first].end_ns < t->end_ns - MIN(longest_ns, t->end_ns)) first++;
+        for (uint32_t i = first; t->node < f->places && i < h->faults_count && h->faults[i].start_ns <= t->end_ns;
+             i++) {
+            if (!overlaps(&h->faults[i], t)) continue;
+            struct try_counts *c = &f->effects[i].during[t->node];
+            c->all++;
+            c->unanswered += is_unanswered(t);
+            c->held_up += length_ns(t) > f->held_up_ns;
+        }
+    }
 }
 
-/* Returns the numbers of the faults that touched the try. A fault on another node counts as that much further away. */
-static json_t *follow_try(struct follower *f, const struct try_record *t) {
-    json_t *numbers = json_array();
+static bool have_same_name(const struct history *h, const struct fault_record *a, const struct fault_record *b) {
+    const char *first = history_text(h, a->name), *second = history_text(h, b->name);
+    return bytes_equal(bytes_of(first, fault_name_size(first)), bytes_of(second, fault_name_size(second)));
+}
+
+/* Several faults often overlap a try that went badly. The one that caused this does the same to most tries of that
+ * node, and so do the other faults of its name. A harmless one does it only to those that it shares with the other.
+ * Returns the fraction of the tries that were spared. One more of these is assumed, so that few tries prove little. */
+static double spared_share(const struct follower *f, uint32_t number, enum how how, uint32_t node) {
+    double all = 1, hurt = 0;
+    for (uint32_t i = 0; i < f->h->faults_count; i++) {
+        const struct fault_record *other = &f->h->faults[i];
+        if (!have_same_name(f->h, other, &f->h->faults[number]) || !hits_used(f, other, node)) continue;
+        if (hits_node(f, other, node) != hits_node(f, &f->h->faults[number], node)) continue;
+        const struct try_counts *c = &f->effects[i].during[node];
+        all += c->all;
+        hurt += how == HOW_UNANSWERED ? c->unanswered : c->held_up;
+    }
+    return 1 - hurt / all;
+}
+
+/* The next two estimate how likely it is that this happens to a request by chance. So they can be compared. */
+static double chance_of_delay(const struct follower *f, const struct try_record *t) {
+    size_t longer = 0;
+    while (longer < f->answered && f->lengths[f->answered - 1 - longer] >= length_ns(t)) longer++;
+    return (double)longer / (double)MAX(f->answered, 1);
+}
+
+static double chance_of_exit(const struct follower *f, uint64_t within_ns) {
+    uint32_t exits = 0;
+    for (uint32_t i = 0; i < f->h->faults_count; i++) exits += f->effects[i].down != 0;
+    return exits * (double)within_ns / (double)MAX(f->end_ns, 1);
+}
+
+/* Orders the touches of one rank; less is more telling. */
+static double distance_of(const struct follower *f, uint32_t number, enum how how, const struct try_record *t) {
+    const struct fault_record *fault = &f->h->faults[number];
+    if (how == HOW_UNANSWERED) return spared_share(f, number, how, t->node);
+    if (how == HOW_HELD_UP) return chance_of_delay(f, t) * (1 + spared_share(f, number, how, t->node));
+    if (overlaps(fault, t)) return !hits_node(f, fault, t->node);
+
+    uint64_t after_ns = fault->start_ns - t->end_ns + (hits_used(f, fault, t->node) ? 0 : SOON_NS);
+    return how == HOW_DOWN_SOON ? chance_of_exit(f, after_ns) : ns_to_seconds(after_ns);
+}
+
+static void add_touch(json_t *all, uint32_t fault, enum how how, double distance) {
+    json_array_append_new(all, json_pack("{sI ss si sf}", "fault", (json_int_t)fault, "how", hows[how].name, "rank",
+                                         hows[how].rank, "distance", distance));
+}
+
+static json_t *touches_of_try(const struct follower *f, const struct try_record *t) {
+    json_t *all = json_array();
     for (uint32_t i = 0; t->node < f->places && i < f->h->faults_count; i++) {
         const struct fault_record *fault = &f->h->faults[i];
         if (!took_effect(fault) || fault->end_ns <= t->start_ns) continue;
         enum how how = overlaps(fault, t) ? how_during(f, i, t) : how_after(f, i, t);
-        if (how == HOW_UNTOUCHED) continue;
-        uint64_t after_ns = fault->start_ns > t->end_ns ? fault->start_ns - t->end_ns : 0;
-        uint64_t away_ns = hits_node(f, fault, t->node) ? 0 : hits_used(f, fault, t->node) ? SOON_NS / 4 : SOON_NS;
-        keep_if_telling(&f->touches[i], how, ns_to_seconds(after_ns + away_ns), t->op);
-        json_array_append_new(numbers, json_integer(i));
+        if (how != HOW_UNTOUCHED) add_touch(all, i, how, distance_of(f, i, how, t));
     }
-    return numbers;
-}
-
-/* Several faults often overlap a try without an answer. The one that kept it from an answer does that to most of the
- * tries that it touches, but a harmless one only to those that it shares with the other. */
-static double answered_share(const struct follower *f, const struct fault_record *fault) {
-    uint32_t nodes = 0, touched = 0, answered = 0;
-    EACH_PLACE(node, first_nodes(f->places)) nodes |= (uint32_t)hits_used(f, fault, node) << node;
-    for (const struct try_record *t = f->h->tries; t < f->h->tries + f->h->tries_count; t++) {
-        if (t->node >= f->places || !(nodes >> t->node & 1) || !overlaps(fault, t)) continue;
-        touched++;
-        answered += t->outcome == TRY_ANSWERED;
-    }
-    return touched ? (double)answered / touched : 0;
-}
-
-/* Trouble follows soon after a fault begins, or after it ends and the node starts again. */
-static void follow_node(struct follower *f, uint32_t node, uint64_t failure_ns) {
-    for (uint32_t i = 0; i < f->h->faults_count && f->h->faults[i].start_ns <= failure_ns; i++) {
-        const struct fault_record *fault = &f->h->faults[i];
-        bool has_ended = fault->end_ns < failure_ns;
-        uint64_t since_ns = failure_ns - (has_ended ? fault->end_ns : fault->start_ns);
-        bool has_restarted = f->touches[i].down >> node & 1;
-        if (!took_effect(fault) || !hits_used(f, fault, node) || (has_ended && !has_restarted && since_ns > SOON_NS))
-            continue;
-        uint64_t away_ns = (hits_node(f, fault, node) ? 0 : SOON_NS / 4) + (has_ended && !has_restarted ? SOON_NS : 0);
-        keep_if_telling(&f->touches[i], HOW_BEFORE, ns_to_seconds(since_ns + away_ns), UINT32_MAX);
-    }
-}
-
-static int order_touches(const void *left, const void *right) {
-    const struct touch *a = left, *b = right;
-    if (a->how != b->how) return a->how - b->how;
-    if (a->distance != b->distance) return a->distance < b->distance ? -1 : 1;
-    return a->fault < b->fault ? 1 : -1; /* the later one began nearer to the request */
-}
-
-static json_t *touches_json(struct follower *f) {
-    size_t count = f->h->faults_count;
-    qsort(f->touches, count, sizeof *f->touches, order_touches);
-    size_t unanswered = 0;
-    while (unanswered < MIN(count, SHARES_MAX) && f->touches[unanswered].how == HOW_UNANSWERED) unanswered++;
-    for (size_t i = 0; unanswered > 1 && i < unanswered; i++)
-        f->touches[i].distance = answered_share(f, &f->h->faults[f->touches[i].fault]);
-    qsort(f->touches, unanswered, sizeof *f->touches, order_touches);
-
-    json_t *all = json_array();
-    for (const struct touch *t = f->touches; t < f->touches + count && t->how != HOW_UNTOUCHED; t++)
-        json_array_append_new(all, json_pack("{sI ss so*}", "fault", (json_int_t)t->fault, "how", how_names[t->how],
-                                             "op", t->op == UINT32_MAX ? nullptr : json_integer(t->op)));
     return all;
 }
 
-static void add_try(struct follower *f, const struct logs *logs, const struct try_record *t, json_t *op,
-                    size_t *logged) {
-    json_t *faults = follow_try(f, t), *lines = json_array();
-    bool is_troubled = is_unanswered(t) || (t->outcome == TRY_ANSWERED && json_array_size(faults));
-    if (is_troubled && t->node < f->places && ++*logged <= LOGGED_TRIES_MAX)
-        log_lines_during(f->h, logs, (struct span){t->start_ns, t->end_ns}, t->node, f->used[t->node], lines);
+/* Trouble follows soon after a fault begins, or after it ends and the node starts again. A fault is the less suspect,
+ * the more of its name the node has survived. */
+static void add_touches_of_node(const struct follower *f, uint32_t node, uint64_t failure_ns, json_t *all) {
+    for (uint32_t i = 0; i < f->h->faults_count && f->h->faults[i].start_ns <= failure_ns; i++) {
+        const struct fault_record *fault = &f->h->faults[i];
+        bool has_ended = fault->end_ns < failure_ns, is_over = has_ended && !(f->effects[i].down >> node & 1);
+        uint64_t since_ns = failure_ns - (has_ended ? fault->end_ns : fault->start_ns);
+        bool is_elsewhere = !(fault->nodes >> node & 1);
+        /* The effect of a wrong clock is measured at its end, which a node that it has crashed does not see. */
+        bool counts = took_effect(fault) || (!has_ended && !is_elsewhere);
+        if (!counts || !hits_used(f, fault, node) || (is_over && since_ns > SOON_NS)) continue;
+
+        uint32_t alike = 1;
+        for (const struct fault_record *earlier = f->h->faults; earlier < fault; earlier++)
+            alike += earlier->nodes == fault->nodes && have_same_name(f->h, earlier, fault);
+        uint64_t away_ns = (1u + is_elsewhere) * SOON_NS / 4 + is_over * SOON_NS;
+        add_touch(all, i, HOW_BEFORE, alike * ns_to_seconds(since_ns + away_ns));
+    }
+}
+
+static void add_try(const struct follower *f, const struct try_record *t, json_t *op) {
+    json_t *touches = touches_of_try(f, t), *lines = json_array();
+    if (t->node < f->places && (is_unanswered(t) || (t->outcome == TRY_ANSWERED && json_array_size(touches))))
+        log_lines_during(f->logs, &f->routine_lines, t, f->used[t->node], lines);
     json_array_append_new(json_object_get(op, "tries"),
                           json_pack("{si sf sf ss so so}", "node", node_number(t->node), "start",
                                     ns_to_seconds(t->start_ns), "stop", ns_to_seconds(t->end_ns), "outcome",
-                                    history_try_names[t->outcome], "faults", faults, "lines", lines));
+                                    history_try_names[t->outcome], "touches", touches, "lines", lines));
 }
 
 /* An operation that never ended has no record of its last try, and the earliest releases stored no tries at all. */
@@ -242,43 +278,52 @@ static struct try_record whole_operation(const struct run_view *v, uint32_t op) 
                                h->status[op] == OP_OK || h->status[op] == OP_FAIL ? TRY_ANSWERED : TRY_UNKNOWN};
 }
 
-static void follow_operations(struct follower *f, const struct run_view *v, const struct logs *logs, json_t *ops) {
-    const struct history *h = f->h;
-    struct map64 places = {};
-    size_t i, logged = 0;
-    json_t *op;
-    json_array_foreach(ops, i, op) {
-        *map64_put(&places, (uint64_t)json_integer_at(op, "id"), nullptr) = i;
-        f->last_ns = MAX(f->last_ns, h->invoke_ns[json_integer_at(op, "id")]);
-    }
-    /* A user's check may name only the write that was lost, and not the read that lacks it. */
-    if (json_array_size(ops) == 1 && !operation_is_read(h, (uint32_t)json_integer_at(json_array_get(ops, 0), "id")))
-        f->last_ns = v->end_ns;
+/* A user's check may name only the write that was lost, and not the read that lacks it. */
+static uint64_t last_request_ns(const struct run_view *v) {
+    const struct check_result *c = v->culprit;
+    uint32_t last = c->ops[c->ops_count - 1];
+    if (last >= v->h->count || (c->ops_count == 1 && !operation_is_read(v->h, last))) return v->end_ns;
+    return v->h->invoke_ns[last];
+}
 
+static void follow_operations(struct follower *f, const struct run_view *v, json_t *ops) {
+    const struct history *h = f->h;
+    sort_lengths(f);
+    count_tries(f);
+    f->last_ns = last_request_ns(v);
+    f->routine_lines = log_routine_patterns(h, f->logs);
+
+    struct map64 places = {};
+    size_t i;
+    json_t *op;
+    json_array_foreach(ops, i, op) * map64_put(&places, (uint64_t)json_integer_at(op, "id"), nullptr) = i;
     for (const struct try_record *t = h->tries; t < h->tries + h->tries_count; t++) {
         const uint64_t *place = map64_get(&places, t->op);
-        if (place && t->outcome != TRY_SESSION) add_try(f, logs, t, json_array_get(ops, *place), &logged);
+        if (place && t->outcome != TRY_SESSION) add_try(f, t, json_array_get(ops, *place));
     }
     json_array_foreach(ops, i, op) {
         struct try_record whole = whole_operation(v, (uint32_t)json_integer_at(op, "id"));
-        if (!json_array_size(json_object_get(op, "tries")) && whole.node != NODE_NONE)
-            add_try(f, logs, &whole, op, &logged);
+        if (!json_array_size(json_object_get(op, "tries")) && whole.node != NODE_NONE) add_try(f, &whole, op);
     }
+    free(f->lengths);
     map64_free(&places);
+    map64_free(&f->routine_lines);
 }
 
 json_t *requests_follow(const struct run_view *v, uint32_t places, const struct logs *logs, json_t *ops) {
     const struct history *h = v->h;
-    struct follower f = {.h = h, .places = MIN(places, NODES_MAX), .held_up_ns = HELD_UP_FACTOR * median_try_ns(h)};
-    f.touches = xcalloc(h->faults_count + (size_t)1, sizeof *f.touches);
-    for (uint32_t i = 0; i < h->faults_count; i++) f.touches[i] = (struct touch){HOW_UNTOUCHED, .fault = i};
+    struct follower f = {.h = h, .places = MIN(places, NODES_MAX), .end_ns = v->end_ns, .logs = logs};
+    f.effects = xcalloc(h->faults_count + (size_t)1, sizeof *f.effects);
     find_used_nodes(&f);
     find_effects(&f);
 
-    follow_operations(&f, v, logs, ops);
-    EACH_PLACE(node, json_array_size(ops) ? 0 : v->culprit->nodes & first_nodes(f.places))
-        follow_node(&f, node, v->failure.start_ns);
-    json_t *all = touches_json(&f);
-    free(f.touches);
-    return all;
+    json_t *of_nodes = json_array();
+    if (json_array_size(ops)) {
+        follow_operations(&f, v, ops);
+    } else {
+        EACH_PLACE(node, v->culprit->nodes & first_nodes(f.places))
+            add_touches_of_node(&f, node, v->failure.start_ns, of_nodes);
+    }
+    free(f.effects);
+    return of_nodes;
 }

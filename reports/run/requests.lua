@@ -13,15 +13,16 @@ local elements = require "reports.run.elements"
 --| simulator of the bundled protocols, it uses all nodes. A fault touches it if the fault took effect on one of these
 --| nodes, or on a link between them. harrow ranks such faults in this order:
 --|
---| 1. It was active during a try that got no answer. Of several, first the one under which the fewest tries got one.
+--| 1. It was active during a try that got no answer. Of several, first the kind that did so most often.
 --| 2. It came after a request and before the last one, and a node lost files.
---| 3. It took a node down within 1 s after a request. That may also be a node that uses the same others, as a worker.
---| 4. It was active during a try that took over 10 times the median, or it cut a link of the try's node.
+--| 3. It held up a try for over 10 times the median, or took a node down within 1 s after one. That may also be a node
+--|    that uses the same others, such as a worker. The less likely coincidence comes first.
+--| 4. It cut a link of the try's node.
 --| 5. It took a node down later, but before the last request.
 --| 6. It was active during any other try, or began within 1 s after one.
 --|
---| If a check blames a node and no operations, harrow names the faults that began or ended last before the failure, on
---| that node or on what it uses. A fault that touched a request may still be harmless. `harrow shrink` finds out.
+--| If a check blames a node and no operations, harrow names the faults that began or ended shortly before, on that node
+--| or on what it uses. A fault that touched a request may still be harmless. `harrow shrink` finds out.
 local requests = {}
 
 local FAULTS_MAX, OPS_MAX, TRIES_MAX = 3, 6, 3 -- that are shown
@@ -38,16 +39,40 @@ local EFFECTS = {
   down = "touched these requests: a node went down between them",
   during = "touched a request",
   between = "touched these requests: it came between them",
-  before = "was the last to touch that node",
+  before = "touched that node just before",
 }
 
--- Returns the faults to name, the most telling first. Each has `how`, and the `op` that it touched.
+local function is_stronger(a, b)
+  if a.rank ~= b.rank then return a.rank < b.rank end
+  if a.distance ~= b.distance then return a.distance < b.distance end
+  return a.fault > b.fault -- the later one began nearer to the request
+end
+
+-- Sets `data.requests` to the operations that matter, and `data.touches` to the most telling touch of each fault.
+-- The check's operations must be annotated.
+function requests.prepare(data, check)
+  if not data.node_touches then return end
+  local best = {}
+  local function note(touch, op)
+    touch.op = op and op.id
+    if not best[touch.fault] or is_stronger(touch, best[touch.fault]) then best[touch.fault] = touch end
+  end
+  data.requests = check.picture and check.picture.edges[1] and check.ops or elements.essential(check.ops)
+  for _, touch in ipairs(data.node_touches) do note(touch) end
+  for _, op in ipairs(data.requests) do
+    for _, touch in ipairs(list.flat(list.pluck(op.tries, "touches"))) do note(touch, op) end
+  end
+  data.touches = list.map(data.faults, function(fault) return best[fault.id] end)
+  table.sort(data.touches, is_stronger)
+end
+
+-- Returns the faults to name, the most telling first. Each has its `touch`.
 function requests.faults(data)
   local by_id, touches = {}, data.touches or {}
   for _, fault in ipairs(data.faults) do by_id[fault.id] = fault end
   local strong = list.filter(touches, function(touch) return not WEAK[touch.how] end)
   return list.map(list.slice(strong[1] and strong or touches, 1, FAULTS_MAX), function(touch)
-    return setmetatable({ how = touch.how, op = touch.op, count = 1 }, { __index = by_id[touch.fault] })
+    return setmetatable({ touch = touch, count = 1 }, { __index = by_id[touch.fault] })
   end)
 end
 
@@ -61,7 +86,7 @@ end
 -- Returns a sentence on the most telling fault, or nil.
 function requests.first_fault(data)
   local fault = requests.faults(data)[1]
-  return fault and ("The fault %s %s."):format(requests.fault_text(data, fault), EFFECTS[fault.how])
+  return fault and ("The fault %s %s."):format(requests.fault_text(data, fault), EFFECTS[fault.touch.how])
 end
 
 -- Counts the faults that are not named, or returns nil.
@@ -77,11 +102,10 @@ function requests.other_faults(data)
 end
 
 -- Of many operations, it keeps those that a named fault touched, and then the last ones.
-local function shown_ops(check, faults)
-  local touched = list.pluck(faults, "op")
-  local kept = list.filter(check.ops, function(op) return list.has(touched, op.id) end)
-  local rest = list.without(#check.ops > OPS_MAX and elements.essential(check.ops) or check.ops, kept)
-  kept = list.flat { kept, common.last(rest, OPS_MAX - #kept) }
+local function shown_ops(ops, faults)
+  local touched = list.pluck(list.pluck(faults, "touch"), "op")
+  local kept = list.filter(ops, function(op) return list.has(touched, op.id) end)
+  kept = list.flat { kept, common.last(list.without(ops, kept), OPS_MAX - #kept) }
   return list.sorted(kept, function(op) return op.id end)
 end
 
@@ -96,15 +120,13 @@ end
 -- its `events` are faults and log lines in the order of time. A fault stands at the request that it tells most about.
 local function rows_of(data, check)
   local faults, rows = requests.faults(data), {}
-  local ops = shown_ops(check, faults)
+  local ops = shown_ops(data.requests, faults)
   for _, op in ipairs(ops) do
     local tries = shown_tries(op)
-    local unplaced = list.filter(faults, function(fault) return fault.op == op.id end)
-    for i, try in ipairs(tries[1] and tries or { { node = op.node, start = op.start, faults = {}, lines = {} } }) do
+    local unplaced = list.filter(faults, function(fault) return fault.touch.op == op.id end)
+    for i, try in ipairs(tries[1] and tries or { { node = op.node, start = op.start, touches = {}, lines = {} } }) do
       local is_last = i >= #tries
-      local here = list.filter(unplaced, function(fault)
-        return is_last or list.has(try.faults, fault.id) and fault.start <= try.stop and try.outcome ~= "refused"
-      end)
+      local here = list.filter(unplaced, function(fault) return is_last or list.has(try.touches, fault.touch) end)
       unplaced = list.without(unplaced, here)
       table.insert(rows, { op = i == 1 and op, start = try.start, node = common.node(try.node),
         outcome = is_last and common.outcomes[op.status] or TRY_OUTCOMES[try.outcome], status = is_last and op.status,
@@ -112,7 +134,7 @@ local function rows_of(data, check)
         events = list.sorted(list.flat { here, try.lines }, function(event) return event.time or event.start end) })
     end
   end
-  return rows, check.ops_count - #ops
+  return rows, check.ops_count - #check.ops + #data.requests - #ops
 end
 
 local function who(op) return op.final and "final" or "client " .. op.client end

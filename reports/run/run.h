@@ -41,13 +41,14 @@ json_t *lists_json(const struct run_view *v, const struct logs *logs);
 /* Returns the log lines that may explain the failure. `explanation` may be NULL. */
 json_t *log_hints_json(const struct run_view *v, const struct logs *logs, const json_t *explanation);
 
-/* Appends to `out` the few lines that the nodes in `used` logged in a span, and that no node logged before the first
- * fault. Those of `node` are preferred. */
-void log_lines_during(const struct history *h, const struct logs *logs, struct span when, uint8_t node, uint32_t used,
+/* Returns the patterns of the lines that precede the first fault. The caller frees the map. */
+struct map64 log_routine_patterns(const struct history *h, const struct logs *logs);
+/* Appends the most telling other line that the try's node logged during it, and one of the other nodes in `used`. */
+void log_lines_during(const struct logs *logs, const struct map64 *routine, const struct try_record *t, uint32_t used,
                       json_t *out);
 
-/* Returns the faults that touched the operations of the culprit, or else its nodes, the most telling first. `ops` has
- * the objects of those operations, to which this adds their tries. */
+/* Adds to the objects of the culprit's operations their tries, each with the faults that touched it. If the culprit has
+ * no operations, it returns the faults that touched its nodes; otherwise an empty list. */
 json_t *requests_follow(const struct run_view *v, uint32_t places, const struct logs *logs, json_t *ops);
 
 /* Returns the wait of a failed liveness check and what the nodes did in it, or NULL for any other result. */

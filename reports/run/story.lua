@@ -2,6 +2,7 @@
 local list = require "reports.list"
 local text = require "reports.text"
 local common = require "reports.run.common"
+local elements = require "reports.run.elements"
 local outage = require "reports.run.outage"
 local requests = require "reports.run.requests"
 local scene = require "reports.run.scene"
@@ -35,7 +36,7 @@ local function circumstances(data, check)
   if first then
     local lines = check.ops[1] and { first, table.unpack(requests.lines(data, check)) } or { when .. ". " .. first }
     if #requests.faults(data) > 1 and not check.ops[1] then
-      table.insert(lines, "Before it: " .. text.list(list.map(list.slice(requests.faults(data), 2), describe)) .. ".")
+      table.insert(lines, "Other faults near it: " .. text.list(list.map(list.slice(requests.faults(data), 2), describe)) .. ".")
     end
     lines[#lines + 1] = requests.other_faults(data)
     return table.concat(lines, "\n")
@@ -107,6 +108,8 @@ end
 -- Returns the members of `struct failure_story`.
 function story.texts(data)
   local check = data.checks[data.culprit]
+  check.ops = elements.annotate(check)
+  requests.prepare(data, check)
   local o, d = check.outage, check.diagnosis
   local reason, first = "", not d and check.has_time and circumstances(data, check)
   if o and outage.shows_whole(check) then -- the check's reason also has the length of the part that counts
