@@ -80,9 +80,8 @@ function failure.facts(data)
   if not data.culprit.has_time then
     add("faults in the run", text.count(#data.faults))
   elseif touching[1] then
-    local others = #data.faults - #touching
     add("touched by", html.value(table.concat(list.pluck(touching, "title"), "; ")),
-      others > 0 and "of " .. text.plural(#data.faults, "fault"))
+      #data.faults > #touching and ("(%d of %d faults)"):format(#touching, #data.faults))
   elseif #active > 0 then
     local has_ended = list.find(active, function(fault) return fault.stop < span.stop - 1e-3 end)
     add(has_ended and "faults in that period" or "faults at that time", titles(active, span))

@@ -133,12 +133,15 @@ static uint32_t sharing_nodes(const struct follower *f, uint32_t node) {
     return nodes;
 }
 
+/* A try that was held up before the fault began owes that to another one. */
+static bool is_late(const struct follower *f, const struct fault_record *fault, const struct try_record *t) {
+    return fault->start_ns > t->start_ns && fault->start_ns - t->start_ns > f->held_up_ns;
+}
+
 static enum how how_during(const struct follower *f, uint32_t fault, const struct try_record *t) {
     const struct fault_record *record = &f->h->faults[fault];
     if (!hits_used(f, record, t->node)) return HOW_UNTOUCHED;
-    /* A try that was held up already owes that to another fault. But one that takes a node down may still end it. */
-    bool is_late = record->start_ns > t->start_ns && record->start_ns - t->start_ns > f->held_up_ns;
-    if (is_late && !f->effects[fault].down) return HOW_DURING;
+    if (is_late(f, record, t) && !f->effects[fault].down) return HOW_DURING; /* an exit may still end it */
     if (is_unanswered(t)) return HOW_UNANSWERED;
     if (t->outcome == TRY_REFUSED) return HOW_BETWEEN; /* it had no effect */
     if (length_ns(t) > f->held_up_ns) return HOW_HELD_UP;
@@ -187,8 +190,8 @@ static bool have_same_name(const struct history *h, const struct fault_record *a
 
 /* Several faults often overlap a try that went badly. The one that caused this does the same to most tries of that
  * node, and so do the other faults of its name. A harmless one does it only to those that it shares with the other.
- * Returns the fraction of the tries that were spared. One more of these is assumed, so that few tries prove little. */
-static double spared_share(const struct follower *f, uint32_t number, enum how how, uint32_t node) {
+ * Returns that fraction. It counts one more try that went well, so that few tries prove little. */
+static double hurt_share(const struct follower *f, uint32_t number, enum how how, uint32_t node) {
     double all = 1, hurt = 0;
     for (uint32_t i = 0; i < f->h->faults_count; i++) {
         const struct fault_record *other = &f->h->faults[i];
@@ -198,7 +201,7 @@ static double spared_share(const struct follower *f, uint32_t number, enum how h
         all += c->all;
         hurt += how == HOW_UNANSWERED ? c->unanswered : c->held_up;
     }
-    return 1 - hurt / all;
+    return hurt / all;
 }
 
 /* The next two estimate how likely it is that this happens to a request by chance. So they can be compared. */
@@ -214,14 +217,34 @@ static double chance_of_exit(const struct follower *f, uint64_t within_ns) {
     return exits * (double)within_ns / (double)MAX(f->end_ns, 1);
 }
 
+/* Returns for which fraction of its length the fault can account. An exit ends a try at once. */
+static double covered_share(const struct follower *f, uint32_t number, const struct try_record *t) {
+    const struct fault_record *fault = &f->h->faults[number];
+    if (f->effects[number].down && !is_late(f, fault, t)) return 1;
+    return (double)(MIN(fault->end_ns, t->end_ns) - MAX(fault->start_ns, t->start_ns)) / (double)MAX(length_ns(t), 1);
+}
+
+/* A node that only calls others seldom keeps what an answered request has stored. */
+static bool hits_only_front_ends(const struct follower *f, const struct fault_record *fault) {
+    uint32_t called = 0, calling = 0;
+    EACH_PLACE(node, first_nodes(f->places)) {
+        called |= f->h->callees[node];
+        calling |= (uint32_t)(f->h->callees[node] != 0) << node;
+    }
+    return fault->nodes && !(fault->nodes & (called | ~calling));
+}
+
 /* Orders the touches of one rank; less is more telling. */
 static double distance_of(const struct follower *f, uint32_t number, enum how how, const struct try_record *t) {
     const struct fault_record *fault = &f->h->faults[number];
-    if (how == HOW_UNANSWERED) return spared_share(f, number, how, t->node);
-    if (how == HOW_HELD_UP) return chance_of_delay(f, t) * (1 + spared_share(f, number, how, t->node));
+    if (how == HOW_UNANSWERED || how == HOW_HELD_UP) {
+        double doubt = 1 - hurt_share(f, number, how, t->node) * covered_share(f, number, t);
+        return how == HOW_UNANSWERED ? doubt : chance_of_delay(f, t) * (1 + doubt);
+    }
     if (overlaps(fault, t)) return !hits_node(f, fault, t->node);
 
-    uint64_t after_ns = fault->start_ns - t->end_ns + (hits_used(f, fault, t->node) ? 0 : SOON_NS);
+    uint64_t after_ns = fault->start_ns - t->end_ns + (hits_used(f, fault, t->node) ? 0 : SOON_NS / 2);
+    if (hits_only_front_ends(f, fault)) after_ns += SOON_NS / 2;
     return how == HOW_DOWN_SOON ? chance_of_exit(f, after_ns) : ns_to_seconds(after_ns);
 }
 
