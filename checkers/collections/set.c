@@ -578,6 +578,7 @@ void check_sets(const char *name, const struct history *h, const struct check_op
     bool is_lost = loss.verdict == VERDICT_INVALID && loss.violations == SET_LOST;
     check_result_free(is_lost ? out : &loss);
     if (is_lost) *out = loss;
+    out->violations = SET_DISORDER; /* by itself, the counterexample of a stale read looks like a loss */
 }
 
 /*| @term g-set [checks/eventual-models]

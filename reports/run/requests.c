@@ -33,13 +33,13 @@ enum how : uint8_t {
 static const struct {
     const char *name;
     int rank; /* the help of `touched` lists the same order */
-} hows[] = {{"unanswered", 1}, {"lost_files", 2}, {"down_soon", 3}, {"held_up", 3}, {"cut", 4},
-            {"down", 5},       {"during", 6},     {"between", 6},   {"before", 1}};
+} hows[] = {{"unanswered", 1}, {"lost_files", 2}, {"down_soon", 3}, {"held_up", 3}, {"cut", 3},
+            {"down", 4},       {"during", 5},     {"between", 5},   {"before", 1}};
 
 struct effects {               /* of a fault */
     uint32_t down, lost_files; /* masks of nodes */
     struct try_counts {
-        uint32_t all, unanswered, held_up;
+        uint32_t all, answered, unanswered, held_up;
     } during[NODES_MAX]; /* the tries of each node that it touched while they lasted */
 };
 
@@ -177,6 +177,7 @@ static void count_tries(struct follower *f) {
             if (!overlaps(&h->faults[i], t)) continue;
             struct try_counts *c = &f->effects[i].during[t->node];
             c->all++;
+            c->answered += t->outcome == TRY_ANSWERED;
             c->unanswered += is_unanswered(t);
             c->held_up += length_ns(t) > f->held_up_ns;
         }
@@ -204,7 +205,7 @@ static double hurt_share(const struct follower *f, uint32_t number, enum how how
     return hurt / all;
 }
 
-/* The next two estimate how likely it is that this happens to a request by chance. So they can be compared. */
+/* The next three estimate how likely it is that this happens to a request by chance. So they can be compared. */
 static double chance_of_delay(const struct follower *f, const struct try_record *t) {
     size_t longer = 0;
     while (longer < f->answered && f->lengths[f->answered - 1 - longer] >= length_ns(t)) longer++;
@@ -215,6 +216,13 @@ static double chance_of_exit(const struct follower *f, uint64_t within_ns) {
     uint32_t exits = 0;
     for (uint32_t i = 0; i < f->h->faults_count; i++) exits += f->effects[i].down != 0;
     return exits * (double)within_ns / (double)MAX(f->end_ns, 1);
+}
+
+static double chance_of_cut(const struct follower *f, uint32_t node) {
+    double tries = 0;
+    for (uint32_t i = 0; i < f->h->faults_count; i++)
+        if (f->h->faults[i].cuts && hits_node(f, &f->h->faults[i], node)) tries += f->effects[i].during[node].answered;
+    return tries / (double)MAX(f->answered, 1);
 }
 
 /* Returns for which fraction of its length the fault can account. An exit ends a try at once. */
@@ -241,6 +249,7 @@ static double distance_of(const struct follower *f, uint32_t number, enum how ho
         double doubt = 1 - hurt_share(f, number, how, t->node) * covered_share(f, number, t);
         return how == HOW_UNANSWERED ? doubt : chance_of_delay(f, t) * (1 + doubt);
     }
+    if (how == HOW_CUT) return chance_of_cut(f, t->node);
     if (overlaps(fault, t)) return !hits_node(f, fault, t->node);
 
     uint64_t after_ns = fault->start_ns - t->end_ns + (hits_used(f, fault, t->node) ? 0 : SOON_NS / 2);

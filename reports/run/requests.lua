@@ -15,11 +15,10 @@ local elements = require "reports.run.elements"
 --|
 --| 1. It was active during a try that got no answer. Of several, first the kind that did so most often.
 --| 2. It came after a request and before the last one, and a node lost files.
---| 3. It held up a try for over 10 times the median, or took a node down within 1 s after one. That may also be a node
---|    that uses the same others, such as a worker. The less likely coincidence comes first.
---| 4. It cut a link of the try's node.
---| 5. It took a node down later, but before the last request.
---| 6. It was active during any other try, or began within 1 s after one.
+--| 3. It held up a try for over 10 times the median, cut a link of the try's node, or took a node down within 1 s after
+--|    a try. That may also be a worker that uses the same nodes. The less likely coincidence comes first.
+--| 4. It took a node down later, but before the last request.
+--| 5. It was active during any other try, or began within 1 s after one.
 --|
 --| If a check blames a node and no operations, harrow names the faults that began or ended shortly before, on that node
 --| or on what it uses. A fault that touched a request may still be harmless. `harrow shrink` finds out.

@@ -295,7 +295,7 @@ static void a_big_run_gives_a_small_page_that_says_what_it_leaves_out(void **sta
     free(ops);
     assert_true(strlen(f->page) < PAGE_BYTES_MAX);
     assert_balanced(f->page, true);
-    assert_true(has(f->page, "and 99,900 more operations"));
+    assert_true(has(f->page, "and 99,700 more operations"));
     assert_true(has(f->page, "The first 60 of 100,000 operations are drawn."));
     assert_true(has(f->page, "and 62 more kinds"));
     assert_true(has(f->page, "more nodes"));

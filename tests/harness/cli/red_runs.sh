@@ -31,7 +31,7 @@ expect_says "the JSON has the check's own reason" "$(field why <out.txt)" '^avai
 stale=(stale-reads --time 10 --mutant raft/leader-reads-locally --no-invariants)
 run run "${stale[@]}" --seed 1 --out stale
 expect_said "a stale read has its node, its time and its fault" 1 '^why  *Stale read on n3: linearizable: key' \
-    '^ +It happened between 5\.772 s and 6\.490 s, under the faults? "'
+    '^ +6\.489 s +client 3\.2 +read k0 → 952 +n3 +ok$' '^ +fault "n3 cannot send to n1 n2 n4 n5" \(6\.089 s to '
 expect_says "so do the titles of its page" "$(headings stale/*/report.html)" '^Stale read on n3 .*invalid Stale read on'
 run show last --out stale
 expect_says "show has the evidence before the latencies" "$(sed '/^operation  /q' out.txt)" 'have no valid order'
@@ -47,7 +47,7 @@ expect_said "a suite has the title, and suggests explain" 1 '^    linearizable +
 expect "JUnit's message begins with the title" grep -q '<failure [^>]*message="Stale read, seed 1: ' suite.xml
 run hunt "${stale[@]}" --seeds 1..1 --no-shrink --shard 1/1 --out shards
 run merge shards --no-shrink --out merged --junit hunt.xml
-expect_said "a hunt tells its failure like a run" 1 '^why  *Stale read on n3: ' '^ +It happened between'
+expect_said "a hunt tells its failure like a run" 1 '^why  *Stale read on n3: ' '^ +The fault ".* touched a request'
 expect "its test cases have titles" grep -q 'name="Stale read (linearizable/stale-read)"' hunt.xml
 expect_says "and so has its page" "$(headings merged/hunt.html)" '^Stale read .*invalid Stale read: 1 of 1 seed'
 
