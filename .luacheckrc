@@ -36,6 +36,7 @@ files["docs/examples/redisraft"] = { read_globals = target }
 files["targets/clients/projects/target.lua"] = { read_globals = { "client", "server" } }
 files["targets/clients/projects/*/commands.lua"] = { ignore = { "211/client", "211/server" } }
 files["targets/runtime"] = { read_globals = target }
+files["tests/reports/first_fault/c*.lua"] = { read_globals = target }
 files["tests/harness/worlds/hosts/servers"] = { read_globals = target }
 files["tests/harness/worlds/cluster/servers"] = { read_globals = target }
 

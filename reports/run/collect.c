@@ -150,7 +150,7 @@ static json_t *op_json(json_t *ops, const struct history *h, uint32_t op) {
     return o;
 }
 
-/* Earlier releases stored the first node that was asked, and not the last. A client program may not say which it used. */
+/* Earlier releases stored the first node that was asked, and not the last. A client program may name none. */
 static void set_last_nodes(json_t *ops, const struct history *h) {
     for (uint32_t i = 0; json_object_size(ops) && i < h->tries_count; i++) {
         char key[16];

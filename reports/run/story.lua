@@ -35,9 +35,8 @@ local function circumstances(data, check)
   local first = requests.first_fault(data)
   if first then
     local lines = check.ops[1] and { first, table.unpack(requests.lines(data, check)) } or { when .. ". " .. first }
-    if #requests.faults(data) > 1 and not check.ops[1] then
-      table.insert(lines, "Other faults near it: " .. text.list(list.map(list.slice(requests.faults(data), 2), describe)) .. ".")
-    end
+    local others = list.map(list.slice(requests.faults(data), 2), describe)
+    if others[1] and not check.ops[1] then table.insert(lines, ("So did %s."):format(text.list(others))) end
     lines[#lines + 1] = requests.other_faults(data)
     return table.concat(lines, "\n")
   end

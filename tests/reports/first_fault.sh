@@ -13,11 +13,15 @@ failed=0 right=0 wrong=""
 for seed in $(seq "${1:-104}" "${2:-109}"); do
     bug=${bugs[seed % 6]} target=${targets[(seed + seed / 6) % 2]} at=$((1 + seed % 3)).$((100 + seed * 137 % 900))
     run run drawn.lua --target "./$target.lua:bug=$bug" --set "bug=$bug" --set "at=$at" --seed "$seed" --out "$seed"
-    [ "$status" = 1 ] || { echo "# seed $seed, $bug in $target: status $status"; continue; }
+    [ "$status" = 1 ] || continue
     failed=$((failed + 1))
     why=$(sed -n '/^why/,/^report/p' <<<"$out" | tr -s ' \n' ' ')
     first=$(grep -oE '" \((from )?[0-9.]+ s' <<<"$why" | head -1 | grep -oE '[0-9.]+' || true)
-    if [ "$first" = "$at" ]; then right=$((right + 1)); else wrong+="seed $seed, $bug in $target at $at: ${why:0:700}"$'\n'; fi
+    if [ "$first" = "$at" ]; then
+        right=$((right + 1))
+    else
+        wrong+="seed $seed, $bug in $target at $at: ${why:0:700}"$'\n'
+    fi
 done
 
 echo "# $right of $failed failures name the causing fault first"

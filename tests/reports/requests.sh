@@ -20,7 +20,7 @@ end
 return scenario
 END
 orders=(orders.lua --target ./application.lua:bug=halfway --set bug=halfway --seed 1)
-followed=('The fault "lost replies from db to app-1" \(1\.0[0-9]* s to 1\.8[0-9]* s\) touched a request that got no answer'
+followed=('The fault "lost replies from db to app-1" \(1\.000 s to 1\.800 s\) touched a request that got no answer'
     '^ +[01]\.[0-9]+ s  client [0-9.]+ +order cart-[0-9]+ +app-[12] +no answer$'
     '^ +app-[12] logged: error: no answer from the database: timed out$'
     '^ +4\.[0-9]+ s  final +read shipped .* app-[12] +ok$' '^ +3 other faults did not touch these requests\.$')

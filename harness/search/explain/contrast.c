@@ -32,6 +32,7 @@ struct experiment {
 
 struct contrast {
     struct run_options options;
+    const struct journal *journal; /* of the failing run */
     const struct run_result *failure;
     const struct history *h;
     struct pool pool;
@@ -264,12 +265,14 @@ static json_t *experiment_json(const struct contrast *c, const struct experiment
     const struct fault_record *f = &c->h->faults[x->first];
     uint64_t end_ns = c->h->faults[x->end - 1].end_ns;
     const char *title = fault_title_with_role(c->h, f, slots_of(c));
-    const char *parameters = fault_further_parameters(f);
+    char *call = *fault_further_parameters(f) ? fault_call_text(&c->options, c->journal, x->first) : nullptr;
+    const char *parameters = call ? call : fault_further_parameters(f);
     char *text = x->end - x->first > 1 ? xformat("the first %u faults", x->end - x->first)
                                        : xformat("%s%s%s", title, *parameters ? "; " : "", parameters);
     json_object_update_new(o, json_pack("{s:f, s:o, s:o}", "time", ns_to_seconds(x->start_ns), "end",
                                         end_ns == UINT64_MAX ? json_null() : json_real(ns_to_seconds(end_ns)), "text",
                                         json_text(text)));
+    free(call);
     free(text);
 
     struct fault_role role = x->end - x->first > 1 ? (struct fault_role){} : fault_role_of(c->h, f, slots_of(c));
@@ -347,7 +350,7 @@ void contrast_write(const struct run_options *o, const struct run_result *r, con
     uint32_t faults = 0;
     while (faults < h->faults_count && h->faults[faults].start_ns <= failure_ns) faults++;
     bool is_early = failure_ns < r->main_ns; /* otherwise the failure may have shown only in the final phases */
-    struct contrast c = {.options = *o, .failure = r, .h = h, .pool = pool};
+    struct contrast c = {.options = *o, .journal = &seen->journal, .failure = r, .h = h, .pool = pool};
     c.lines = (struct log_contrast){.logs = &seen->logs,
                                     .from_ns = faults ? h->faults[0].start_ns : 0,
                                     .until_ns = is_early ? failure_ns + LINES_AFTER_NS : UINT64_MAX,

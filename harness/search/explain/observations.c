@@ -16,6 +16,7 @@ static void add_late_packet(void *ctx, const struct late_packet *p) {
 }
 
 void observations_attach(struct observations *seen, struct run_options *o) {
+    o->journal = &seen->journal;
     o->observers.on_log_line = logs_add;
     o->observers.log_ctx = &seen->logs;
     o->observers.on_late_packet = (struct late_packet_listener){add_late_packet, seen};
@@ -24,6 +25,7 @@ void observations_attach(struct observations *seen, struct run_options *o) {
 void observations_free(struct observations *seen) {
     logs_free(&seen->logs);
     free(seen->late);
+    free(seen->journal.events);
 }
 
 struct late_link {

@@ -29,17 +29,15 @@ local function next_order() -- each is sent three times, as by a customer who re
 end
 
 local function shipped(history)
-  local found = {}
-  for read in history:ops { f = "read", status = "ok" } do
-    for _, cart in ipairs(read.result) do found[cart] = true end
-    for order in history:ops { f = "order", status = "ok" } do
-      local proof = { read.index }
-      for same in history:ops { key = order.key } do table.insert(proof, same.index) end
-      if not found[order.key] then return false, order.key .. " was never shipped", proof end
-    end
-    return true
+  local found, read = {}, history:ops { f = "read", status = "ok" }()
+  if not read then return nil, "the final read failed" end
+  for _, cart in ipairs(read.result) do found[cart] = true end
+  for order in history:ops { f = "order", status = "ok" } do
+    local proof = { read.index }
+    for same in history:ops { key = order.key } do table.insert(proof, same.index) end
+    if not found[order.key] then return false, order.key .. " was never shipped", proof end
   end
-  return nil, "the final read failed"
+  return true
 end
 
 return {
