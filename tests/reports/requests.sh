@@ -44,4 +44,28 @@ expect_said "a run of an earlier release, which stored no connections, is told, 
 sed -i 's/to = "app-1"/to = "app"/' orders.lua # then every append in that time is applied twice
 run run orders.lua --target ./application.lua:bug=retry --set bug=retry --world local --out local
 expect_said "so is a run in real time" 1 '^ +fault "lost replies from db to app" '
+
+cat >set.jsonl <<'END'
+{"process":0,"type":"invoke","f":"add","value":2,"time":2}
+{"process":0,"type":"ok","f":"add","value":2,"time":3}
+{"process":1,"type":"invoke","f":"read","value":null,"time":4}
+{"process":1,"type":"ok","f":"read","value":[],"time":5}
+END
+run check set.jsonl --model linearizable-set
+expect_said "an element that a set has lost is called that" 1 '^why +Lost element: '
+cat >>set.jsonl <<'END'
+{"process":1,"type":"invoke","f":"read","value":null,"time":6}
+{"process":1,"type":"ok","f":"read","value":[2],"time":7}
+END
+run check set.jsonl --model linearizable-set
+expect_said "but not one that comes back" 1 '^why +Stale or inconsistent read: '
+
+cat >own.lua <<'END'
+local answer = [[{"verdict": "invalid", "cause": "order never shipped", "message": "cart 1"}]]
+local program = { argv = { "sh", "-c", "cat >/dev/null; echo '" .. answer .. "'" } }
+return { time = 1, workload = register {}, checks = { check("shipping", program) } }
+END
+run run own.lua --out own
+expect_said "the title is the check's own cause" 1 '^why +Order never shipped: shipping: cart 1'
+expect "also on the page" grep -q '<title>Order never shipped' own/*/report.html
 finish
