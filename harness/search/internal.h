@@ -76,6 +76,7 @@ struct plan {
     bool varies_pace;     /* the seed stretches all times by one factor */
     bool keeps_lengths;   /* but it only delays the faults, and leaves their lengths and strengths */
     uint32_t rounds;      /* if above 1, the events repeat, `period_ns` apart */
+    bool repeats_apart;   /* or each repeats by itself, about as often */
     uint64_t period_ns;
     const char *test_path;               /* where the scenario will be, or NULL */
     const struct regression *regression; /* the field of that name, or NULL */

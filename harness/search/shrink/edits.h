@@ -18,6 +18,7 @@ extern const struct edit edit_episodes, edit_nemeses, edit_events, edit_ops, edi
     edit_founders, edit_regions, edit_target_settings;
 /* These simplify it. */
 extern const struct edit edit_world_settings, edit_clients, edit_values, edit_times;
+constexpr uint32_t TO_MILLISECONDS = 2; /* the change of edit_times that rounds all times so */
 
 /* Its changes use the times of the original run, so it must come first, and only one of them may be made. */
 extern const struct edit edit_to_likely_faults;

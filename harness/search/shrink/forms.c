@@ -5,10 +5,13 @@
 
 #include <sys/param.h>
 
+#include "harness/search/shrink/text.h"
+
 constexpr uint32_t FEW_ROUNDS = 3;
 constexpr uint32_t MANY_ROUNDS = 10;
+constexpr uint32_t APART_EVENTS_MAX = 8; /* each becomes a nemesis */
 
-enum change { PACE = 1, BY_ROLE = 2, LOAD = 4, REPEAT = 8, OFTEN = 16, LONGER = 32, SETTINGS = 64 };
+enum change { PACE = 1, BY_ROLE = 2, LOAD = 4, REPEAT = 8, OFTEN = 16, LONGER = 32, SETTINGS = 64, APART = 128 };
 
 /* The first forms each have one change more than the one before. The last ones are for bugs that few seeds hit. */
 constexpr uint32_t LOOSE = PACE | BY_ROLE | LOAD;
@@ -23,6 +26,8 @@ static const uint32_t recipes[] = {
     LOOSE | SETTINGS,
     LOOSE | OFTEN | SETTINGS,
     PACE | LOAD | OFTEN | LONGER | SETTINGS,
+    BY_ROLE | LOAD | APART,
+    BY_ROLE | LOAD | APART | SETTINGS,
 };
 
 /* A correct system survives these on any node. It need not survive, for example, damaged disks on two nodes. */
@@ -85,6 +90,20 @@ static void repeat_events(struct plan *p, uint32_t rounds) {
     p->time_ns += (rounds - 1) * p->period_ns;
 }
 
+/* Gives each fault a schedule of its own, so that the faults meet in ever new ways. The end of the run may have cut a
+ * fault short, so that says little about its length. */
+static bool repeat_apart(struct plan *p) {
+    if (!can_repeat_faults(p) || p->origin->has_own_check || p->events_count > APART_EVENTS_MAX || !has_only_calls(p))
+        return false;
+    uint64_t first_ns = MIN(p->events[0].at_ns, p->time_ns);
+    p->period_ns = stretched(MAX(p->time_ns - first_ns, 2 * p->world.election_timeout_ns), 1);
+    for (struct journal_event *e = p->events; e < plan_events_end(p); e++)
+        if (e->lasts_ns == UINT64_MAX || e->at_ns + e->lasts_ns >= p->time_ns)
+            e->lasts_ns = MAX(p->time_ns - MIN(p->time_ns, e->at_ns), p->period_ns / 2);
+    p->time_ns = stretched(first_ns + MANY_ROUNDS * p->period_ns, 1);
+    return p->repeats_apart = true;
+}
+
 /* Shrinking has left the faults and the run just long enough. This doubles the time from the first fault on. */
 static void lengthen_faults(struct plan *p) {
     uint64_t first_ns = p->events_count ? MIN(p->events[0].at_ns, p->time_ns) : 0;
@@ -138,6 +157,7 @@ static struct form changed_form(const struct plan *shrunk, uint32_t changes) {
     }
     if (changes & LOAD && p->has_ops && (p->ops_count || changes & SETTINGS)) {
         use_steady_load(p);
+        edit_times.apply(p, TO_MILLISECONDS); /* no operation depends on them now */
         name_change(&f, "a steady load");
     }
     if (changes & LONGER && p->has_timeline && !p->keeps_lengths) {
@@ -149,8 +169,10 @@ static struct form changed_form(const struct plan *shrunk, uint32_t changes) {
         name_change(&f, p->rounds > FEW_ROUNDS ? "often repeated faults" : "repeated faults");
     }
 
-    p->varies_pace = changes & PACE && has_times(p);
-    f.has_fixed_times = has_times(p) && !p->varies_pace;
+    if (changes & APART && repeat_apart(p)) name_change(&f, "faults at random times");
+
+    p->varies_pace = changes & (PACE | APART) && has_times(p) && !p->repeats_apart;
+    f.has_fixed_times = has_times(p) && !p->varies_pace && !p->repeats_apart;
     if (p->varies_pace) name_change(&f, "times that vary");
     if (!*f.name) name_change(&f, "the shrunk scenario");
     return f;

@@ -137,7 +137,7 @@ static bool remove_extras(struct plan *p, uint32_t n) {
 static bool tidy_up(struct plan *p, uint32_t n) {
     bool changed = edit_clients.apply(p, 2);
     changed |= edit_values.apply(p, 0);
-    changed |= edit_times.apply(p, 2 * n);
+    changed |= edit_times.apply(p, n ? TO_MILLISECONDS : 0);
     for (uint32_t step = 0; n == 0 && step < edit_world_settings.count(p); step++)
         changed |= edit_world_settings.apply(p, step);
     return changed;

@@ -46,6 +46,7 @@ const struct fault_call *fault_call_next(const struct journal_event *e, const st
 
 /* timeline_text.c */
 void put_time(struct buffer *out, const struct plan *p, const char *before, uint64_t ns); /* at the plan's pace */
+bool has_only_calls(const struct plan *p); /* whether no event would be written as a primitive fault */
 void put_timeline(struct buffer *out, const struct plan *p);
 
 /* source.c */

@@ -361,7 +361,43 @@ static void put_event(struct buffer *out, const struct plan *p, const struct jou
     buffer_printf(out, " },\n");
 }
 
+bool has_only_calls(const struct plan *p) {
+    struct buffer unused = {};
+    bool all = true;
+    for (const struct journal_event *e = p->events; all && e < plan_events_end(p); e++) {
+        struct event_writer x = writer_of(p, e, &unused);
+        all = put_fault(&x) || put_task(&x);
+    }
+    buffer_free(&unused);
+    return all;
+}
+
+static void put_milliseconds(struct buffer *out, const char *before, uint64_t ns) {
+    buffer_seconds(out, before, (ns + NS_PER_MS - 1) / NS_PER_MS * NS_PER_MS);
+}
+
+static void put_schedule(struct buffer *out, const struct plan *p, const struct journal_event *e) {
+    struct event_writer x = writer_of(p, e, out);
+    buffer_printf(out, "    every { fault = ");
+    bool is_call = put_fault(&x) || put_task(&x);
+    assert(is_call);
+    if (e->moment[0]) put_string(out, ", when = ", bytes_str(e->moment));
+    if (e->moment[0] && !p->uses_roles) put_nodes(&x, ", on = ", 1u << e->moment_node);
+    put_milliseconds(out, ", after = ", p->events[0].at_ns);
+    put_milliseconds(out, ", min = 0, max = ", p->period_ns);
+    put_milliseconds(out, ", duration = { ", e->lasts_ns / 2);
+    put_milliseconds(out, ", ", e->lasts_ns * 2);
+    buffer_printf(out, " } },\n");
+}
+
 void put_timeline(struct buffer *out, const struct plan *p) {
+    if (p->repeats_apart) {
+        buffer_printf(out, "  nemesis = {\n");
+        for (uint32_t i = 0; i < p->events_count; i++) put_schedule(out, p, &p->events[i]);
+        buffer_printf(out, "  },\n");
+        return;
+    }
+
     buffer_printf(out, "  nemesis = %s", p->events_count ? "timeline {" : "{},\n");
     if (!p->events_count) return;
     if (p->rounds > 1) {

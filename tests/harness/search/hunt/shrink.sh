@@ -45,7 +45,7 @@ LUA
 run run own.lua --seed 1 --no-report
 run shrink last --runs 6 --no-report
 shrink_into twice.lua shrink last --runs 60 --no-report
-expect "a file that is shrunk again contains the original only once" [ "$(grep -c 'no faults' twice.lua)" = 1 ]
+expect "a file that is shrunk again contains the original only once" [ "$(grep -c 'h:faults()' twice.lua)" = 1 ]
 expect "and still extends the user's file" grep -q '^  extends = "own.lua",$' twice.lua
 
 sed 's/every.*/timeline { { "link", at = 1, corrupt = 0.5, corrupt_regardless = true } },/' own.lua >bits.lua

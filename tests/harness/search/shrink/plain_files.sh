@@ -62,6 +62,15 @@ expect_status "it replaces its own" 0
 write empty.lua
 expect_status "and an empty one" 0
 
+# This bug needs its faults.
+bug=(--mutant raft/old-vote-counted)
+run run "$tree/tests/targets/protocols/planted/raft/old-vote-counted.lua" "${bug[@]}" --no-report
+run shrink last --runs 150 -j 1 --no-report --write votes.lua --json
+expect_json "other forms of the shrunk faults are tried, and not the original scenario" 0 \
+    '[.test.forms[] | select(.tried > 0 and .events > 0).form] |
+    any(test("repeated")) and any(test("longer")) and any(test("random times")) and
+    all(test("original scenario") | not)'
+
 # A generated scenario has no file to extend.
 cat >drawn.lua <<'END'
 return drawn [[
