@@ -166,7 +166,7 @@ end
 
 function hunt.write(h)
   local causes, seeds = properties.causes(h), text.plural(h.seeds_run, "seed")
-  local title = causes[1] and not causes[2] and causes[1].title
+  local title = causes[1] and not causes[2] and causes[1].title and text.capital(causes[1].title)
   local failed = ("%s of %s failed"):format(text.count(h.seeds_failed), seeds)
   failed = causes[2] and ("%s, with %d causes"):format(failed, #causes) or title and title .. ": " .. failed or failed
   local passed = h.seeds_run == 0 and "No seed was run"
@@ -174,6 +174,7 @@ function hunt.write(h)
     or h.seeds_unknown == 0 and "No failure in " .. seeds
     or ("No failure, but no verdict for %d of %s"):format(h.seeds_unknown, seeds)
   local checks, faults = table_sections(h)
+  local trend = trend_section(h)
   return page.render {
     kind = "hunt",
     about = { text.scenario(h.scenario), h.mutant or h.target,
@@ -182,12 +183,13 @@ function hunt.write(h)
     headline = causes[1] and failed or passed, title = title,
     lead = h.why_unknown ~= "" and text.capital(h.why_unknown) .. ".",
     command = h.command,
+    h.verdict == "valid" and trend, -- the next question after a green hunt
     checks,
     known_section(h),
     h.untested[1] and page.section { class = "unknown", title = "Not tested", list.map(h.untested, html.p) },
     h.notes[1] and page.section { class = "unknown", title = "Notes", list.map(list.pluck(h.notes, "line"), html.p) },
     tests_section(h),
-    trend_section(h),
+    h.verdict ~= "valid" and trend,
     faults,
     h.coverage and coverage_section(h.coverage),
     moments_section(h),

@@ -59,7 +59,7 @@ end
 -- Names the causes of a row, each with a link to its run.
 local function causes_line(folder, row)
   local causes = list.map(properties.causes(row), function(cause, i)
-    local title = html.value(cause.title or cause.name)
+    local title = html.value(cause.title and text.capital(cause.title) or cause.name)
     return { i > 1 and ", ", report_link(folder, cause.run, title) or title,
       cause.title and { " (", cause.check, ")" } }
   end)

@@ -42,8 +42,8 @@ local function groups_of(result)
     return list.map(commonest_first(groups), function(group)
       local prefix = group.check .. ": "
       group.outcome = key
-      group.title = group.title or group.name:sub(1, #prefix) == prefix and text.capital(group.name:sub(#prefix + 1))
-        or key == "failed" and "Error" or key == "undecided" and "Undecided" or "Not exercised"
+      group.title = text.capital(group.title or group.name:sub(1, #prefix) == prefix and group.name:sub(#prefix + 1)
+        or key == "failed" and "error" or key == "undecided" and "undecided" or "not exercised")
       return group
     end)
   end

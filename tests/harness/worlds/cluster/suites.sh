@@ -61,6 +61,7 @@ check_exceptions() {
     expect_says "$world: its page has them in a table" "$(tr -d '\n' <hunted/hunt.html)" \
         '<td class="r">2</td><td>pays</td><td>KeyError</td>.*<code>allowed_failures = '
     expect_says "$world: and says that no node exited" "$out" '^exits +2 held$'
+    expect_says "$world: and that all marked events occurred" "$out" '^moments +All 2 marked events occurred\.$'
 }
 
 check_lists() {
