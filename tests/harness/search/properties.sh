@@ -83,7 +83,8 @@ expect_says "a result of an earlier release has no table" "$status $(text_of sui
 
 echo 'return { time = 1, workload = register {}, nemesis = function(cluster) cluster:kil(1) end }' >typo.lua
 run test typo.lua
-expect_said "an error is no failed check" 254 '^ +scenario +3 not completed +Error \(3 seeds\)' 'first seed 1: typo.lua:1'
+expect_said "an error is no failed check" 254 '^ +scenario +3 not completed +Error \(3 seeds\)' \
+    'first seed 1: typo.lua:1'
 
 echo 'return { nodes = 3, time = 1, min_ops = 1, workload = register { rate = 50 } }' | tee a.lua >b.lua
 run test a.lua b.lua
