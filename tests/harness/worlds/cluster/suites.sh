@@ -56,13 +56,13 @@ check_exceptions() {
         '[.test_failures[].message] | sort == ["AssertionError: got 1", "AssertionError: got 2", "KeyError", $long,
             "http.ReadTimeout: no answer to"]' --arg long "$long"
     [ "$world" = sim ] || return 0
-    sed -i "s/sleep(0.5)/sometimes('a', true) sometimes('b', true) &/" s.lua
+    sed -i "s/sleep(0.5)/sometimes('a', true) sometimes('b', true) &/" s.lua # the suite adds one more
     run hunt s.lua --target ./app.lua --seeds 1..2 --no-coverage --out hunted
     expect_run "a hunt counts such a group once in a seed" 0 '2 seeds +pays: KeyError '
     expect_says "$world: its page has them in a table" "$(tr -d '\n' <hunted/hunt.html)" \
         '<td class="r">2</td><td>pays</td><td>KeyError</td>.*<code>allowed_failures = '
     expect_says "$world: and says that no node exited" "$out" '^exits +2 held$'
-    expect_says "$world: and that all marked events occurred" "$out" '^moments +All 2 marked events occurred\.$'
+    expect_says "$world: and that all marked events occurred" "$out" '^moments +All 3 marked events occurred\.$'
 }
 
 check_lists() {
