@@ -10,7 +10,8 @@ harrow=$(realpath -e "${HARROW:-$(dirname "$0")/../../build/harrow}")
 TIMEFORMAT='%U %S'
 
 draw_bugs() { # count
-    "$harrow" mutants --json | jq -r '.[].id' | while read -r bug; do echo "$(cksum <<<"105 $bug") $bug"; done |
+    "$harrow" mutants --json | jq -r '.[] | select(.scenario).id' |
+        while read -r bug; do echo "$(cksum <<<"105 $bug") $bug"; done |
         sort -n | awk -v count="$1" 'NR <= count { print $3 }'
 }
 

@@ -308,6 +308,7 @@ void scenario_read(lua_State *L) {
     drawn_faults_apply(L, table);
     struct fields f = fields_of(L, table, "the scenario");
     f.in_scenario = true;
+    if (fields_any(&f, "extends")) fields_fail(&f, "extends", "extends cannot be inherited through a metatable");
     fields_string(&f, "doc", &out->doc);
     if (fields_type(&f, "needs") == LUA_TTABLE && fields_table(&f, "needs"))
         features_read(&f);

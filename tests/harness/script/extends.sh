@@ -45,6 +45,7 @@ refused "a cycle" 'in a cycle' 'extends = "s.lua"'
 refused "an unknown name" 'cannot extend .calmm.: name a .lua file' 'extends = "calmm"'
 refused "a computed name" 'in quotes' 'extends = ("calm"):lower()'
 refused "another type" 'extends must name a scenario' 'extends = 3'
+refused "a misspelt field" "did you mean 'extends'" 'workload = register {}, extend = "calm"'
 echo 'return drawn_scenario()' >tests/drawn.lua
 refused "a generated scenario" 'harrow draw' 'extends = "drawn.lua"'
 printf '\nreturn { workload = register { kyes = 1 } }\n' >tests/typo.lua
