@@ -75,7 +75,8 @@ shrink_into small.lua hunt stuck.lua --mutant raft/no-writes-after-failover --se
 run run stuck.lua --mutant raft/no-writes-after-failover --seed 1 --no-report --json
 expect_json "a stuck cluster gets no further episode, and fails its recovery" 1 \
     '(.cause_id | startswith("recovers/")) and (.why | contains("pause") | not) and .virtual_seconds < 30'
-expect_same "shrinking keeps only that episode" "$(grep -o '{ "[a-z]*", at' small.lua)" '{ "kill", at'
+expect_same "shrinking keeps only that episode" "$(sed -n '/nemesis = /,$ s/^    { \([^ (]*\).*/\1/p' small.lua)" \
+    process.kill
 
 echo 'return { nodes = 3, time = 4, min_ops = 1, workload = register {}, nemesis = function(cluster)
   cluster:await_leader()

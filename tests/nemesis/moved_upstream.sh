@@ -51,7 +51,7 @@ run run move.lua --target ./proxy.lua:lookups=once --seed 1 --no-report
 expect_run "a proxy that keeps the address does not recover" 1 'recovers +invalid'
 if [ "${1:-}" = shrink ]; then
     shrink_into small.lua hunt move.lua --target ./proxy.lua:lookups=once --seeds 1..1 -j 1 --no-report
-    expect_says "shrinking keeps the move, and drops the lag" "$(cat small.lua)" '"kill".*move = true, nodes = \{ 1 \}'
+    expect_says "shrinking keeps the move, and drops the lag" "$(cat small.lua)" '\{ process.move\(1\), at'
 fi
 
 export XDG_CACHE_HOME=$PWD/cache HARROW_IMAGES=$PWD/app.tar

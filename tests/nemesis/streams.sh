@@ -88,7 +88,8 @@ if [ "${2-}" = shrink ]; then
     sed 's|app "ask",|& logs = { failures = { "/before/pooled" } },|' app.lua >strict.lua
     shrink_into small.lua hunt fails.lua --target ./strict.lua --seeds 1 -j 1 --no-report --no-coverage
     expect_status "a hunt finds the effect of a fault" 1
-    expect_says "shrinking keeps the fault with its fields" "$(cat small.lua)" 'http_status = 500.*http_path = "/g\?"'
+    expect_says "shrinking keeps the fault with its fields" "$(cat small.lua)" \
+        '^    \{ network.http_error .*path = "/g\?".*status = 500'
 fi
 
 sed 's|of { port = 82 }|of { port = 83 }|; s|path = "/half"|port = 81, path = "/none"|' s.lua >missed.lua

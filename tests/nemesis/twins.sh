@@ -73,7 +73,7 @@ echo 'return { nodes = 3, time = 3, min_ops = 1, workload = register { rate = 5,
   nemesis = timeline { { "slow", at = 0.5, lasts = 0.1, nodes = 1 },
     { "twin", at = 1, nodes = { 1, 2, 3 }, clients = 0.5, empty = true } }, twins = 3 }' >s.lua
 shrink_into small.lua hunt s.lua --seeds 1..1 --no-report
-expect_same "twins shrink" '"twin"' "$(grep -oE '"(twin|slow)"' small.lua)"
+expect_same "twins shrink" process.twin "$(grep -oE 'process\.(twin|slow)|"slow"' small.lua)"
 run run small.lua --no-report
 expect_status "and the small scenario fails" 1
 finish

@@ -46,7 +46,7 @@ expect_run "--set time replaces the header's --time" 0 ' 2(\.[0-9]+)? s'
 printf 'local unused\nreturn { %s }\n' "$small, checks = { $never }" >s.lua
 run run s.lua --seed 1 --no-report --json
 run shrink "$(field run <out.txt)" --runs 6
-expect_said "an embedded scenario is printed from its start" 0 '^local scenario = \(function'
+expect_said "a scenario that extends another is printed from its start" 0 '^return \{' '^  extends = "s.lua",'
 
 cat >app.lua <<LUA
 $from

@@ -48,7 +48,7 @@ scenario 'nodes = 3, time = 6, nemesis = anything { faults = { "kill", "clock", 
 run hunt s.lua --seeds 1..40 --keep-going --no-report -j 1 --json
 expect_json "a hunt says which fault the failing seeds share" 1 '.causes[].common.avoid | test("faults=[a-z,]*-kill")'
 shrink_into found.lua shrink last --runs 60 --no-report -j 1
-expect_same "shrinking leaves one fault" "$(grep -c '", at = ' found.lua)" 1
+expect_same "shrinking leaves one fault" "$(grep -c '^    { .*, at = ' found.lua)" 1
 run run found.lua --no-report --json
 expect_json "and keeps the scenario's check" 1 'check("no kills").detail == "a node was killed"'
 

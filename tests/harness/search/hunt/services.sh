@@ -96,8 +96,8 @@ expect_none "it gets no advice on replicated logs" "$(grep -w rules out.txt || t
 run hunt --target ./buggy.lua --seeds 1..30 --no-shrink "${options[@]}"
 expect_run "a hunt finds the missing fencing" 1 'BUG: a write of a former holder'
 shrink_into found.lua shrink last --runs 24 --no-report -j 1
-expect "it shrinks to at most two faults" between "$(grep -c '", at = ' found.lua)" 1 2
-expect "which name their nodes" grep -Eq ', at = .*"app-[12]"' found.lua
+expect "it shrinks to at most two faults" between "$(grep -c '^    { .*, at = ' found.lua)" 1 2
+expect "which name their nodes" grep -Eq '^    \{ .*"app-[12]"' found.lua
 run run found.lua --no-report
 expect_run "and fail again" 1 BUG
 run hunt --target ./fixed.lua --seeds "$(seed_range 30)" "${options[@]}"

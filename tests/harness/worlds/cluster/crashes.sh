@@ -176,8 +176,8 @@ check_shrinking() {
         'nodes = 2, time = 3, nemesis = { function(c) sleep(0.5) c:during(process.kill(2), 0.1) end,
            function(c) sleep(1) c:during(process.kill(1), 0.1) end },'
     run hunt s.lua --target ./store.lua --seeds 1 --no-report
-    expect_said "shrinking keeps to the first crash" 1 'cause: .*count_vote' '"kill", .*nodes = \{ 2 \}'
-    expect_none "and drops the other" "$(grep -E '"kill", .*nodes = \{ 1 \}' out.txt || true)"
+    expect_said "shrinking keeps to the first crash" 1 'cause: .*count_vote' 'process.kill\(2\)'
+    expect_none "and drops the other" "$(grep -F 'process.kill(1)' out.txt || true)"
 }
 
 check_start() {
