@@ -198,16 +198,24 @@ struct node_roles fault_roles(const struct fault_record *f, uint32_t slots, uint
     return node_roles_of(is_everywhere ? 0 : hit, leaders);
 }
 
+/* Whether the fault's name has no other nodes than those that it hit, as in "n2 killed" and "n4 cut off". */
+static bool names_no_peers(const struct fault_record *f, uint32_t slots, uint32_t hit) {
+    if (f->nodes) return true;
+    uint32_t all = (1u << slots) - 1;
+    return f->cuts && mask_count(hit) == 1 && fault_smaller_side(f, slots) == hit &&
+           ((f->links[__builtin_ctz(hit)] | hit) & all) == all;
+}
+
 void fault_print_roles(const struct fault_record *f, uint32_t slots, uint32_t leaders, struct buffer *out) {
     struct node_roles r = fault_roles(f, slots, leaders);
-    uint32_t hit = fault_nodes_hit(f, slots);
-    if (hit && r.followers == hit) {
-        buffer_printf(out, " (%s)", mask_count(hit) == 1 ? "a follower" : "followers");
-    } else if (r.leaders == hit && mask_count(hit) == 1) {
-        buffer_printf(out, " (the leader)");
-    } else if (r.leaders) {
-        buffer_printf(out, " (");
-        print_endpoints(r.leaders, slots, false, out);
-        buffer_printf(out, " %s)", mask_count(r.leaders) == 1 ? "was the leader" : "were leaders");
+    uint32_t hit = fault_nodes_hit(f, slots), named = r.followers == hit ? hit : r.leaders;
+    if (!named) return;
+
+    bool is_one = mask_count(named) == 1;
+    buffer_printf(out, " (");
+    if (named != hit || !names_no_peers(f, slots, hit)) {
+        print_endpoints(named, slots, false, out);
+        buffer_printf(out, " %s ", is_one ? "was" : "were");
     }
+    buffer_printf(out, "%s)", r.leaders ? (is_one ? "the leader" : "leaders") : is_one ? "a follower" : "followers");
 }

@@ -123,7 +123,7 @@ end
 function sweep_page.write(s)
   for number, row in ipairs(sweep.rows(s)) do row.number = number - 1 end
   local tables, legend = sweep.result(s, "Bold type")
-  local is_numeric, others = math.type(s.points[1].parameters[s.sweep[1]]), other_charts(s)
+  local is_numeric, others = math.type(s.points[1].parameters[s.sweep[1]]) ~= nil, other_charts(s)
   local rows = is_numeric and table_charts(s, tables)
   local loads = list.flat(list.map(s.curves[1] and { "latency_p50", "latency_p99" }, function(metric)
     local row = figure.row(list.flat(list.pluck(s.points, "targets")), metric)
@@ -139,7 +139,7 @@ function sweep_page.write(s)
       page.notes { explain_marks(s), method.assumptions(s.points) },
     },
     page.section { id = "glance", show.html(tables, legend), page.notes(method.other_notes(s)) },
-    loads[1] and page.section { id = "rows", title = "Each row as a curve", chart.grid(rows, "cards small") },
+    #loads > 0 and page.section { id = "rows", title = "Each row as a curve", chart.grid(rows, "cards small") },
     page.folded {
       id = "figures", title = "All metrics", note = "of whole runs", is_numeric and chart.grid(others, "cards small"),
       show.html(sweep.whole_runs(s)),

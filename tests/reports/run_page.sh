@@ -37,7 +37,7 @@ for seed in {1..12}; do
     expect_says "the drawn scenario $seed has a page" "$page" 'What was run'
 done
 
-run_page leader-kill --seed 1 --set election_timeout=5
+run_page leader-kill --seed 1 --set election_timeout=5 --set clients=10
 expect_says "an outage has its times" "$page" 'when 6\.301 s to 19\.556 s.* counts from 8\.489 s .* until 13\.595 s'
 expect_none "and no note on a later crash" "$(grep -o ' Notes .* Events ' <<<"$page" || true)"
 run report last

@@ -38,6 +38,13 @@ expect_none "and a steady load looks steady" "$(awk '$2 < 75 || $2 > 125' <<<"$r
 run run loss.lua --seed 1 --no-report --verbose
 expect_said "a green run does not say where a nemesis was" 0 'faults +valid +1 fault of 1 kind; every kind took effect$'
 
+cat >idle.lua <<'LUA'
+return { nodes = 3, time = 20, workload = register { rate = 20, mix = { read = 1 } },
+  nemesis = anything { faults = "stall" } }
+LUA
+run run idle.lua --seed 1 --no-report
+expect_said "faults without an effect are called that" 2 '^why +faults: none of the [0-9]+ faults had an effect'
+
 sed 's/p = 0.05/rate = 0.05/' loss.lua >typo.lua
 run compare typo.lua --targets raft,epaxos --seeds 1..2
 expect_status "a typo in a nemesis is an error of the command" 254

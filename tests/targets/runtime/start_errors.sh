@@ -58,4 +58,6 @@ expect_status "a script finds its interpreter below /tmp" 0
 rm -r "$hidden"
 start "node = function() return { argv = $command } end"
 expect_run "a file that does not exist gets no such advice" 254 'not found\. The logs are'
+start "node = function() return { argv = { './nothing' } } end"
+expect_run "a missing program is named with the path where harrow looked" 254 'No such file: /[^ ]*/n[0-9]/nothing;'
 finish
