@@ -50,7 +50,7 @@ done
 run run move.lua --target ./proxy.lua:lookups=once --seed 1 --no-report
 expect_run "a proxy that keeps the address does not recover" 1 'recovers +invalid'
 if [ "${1:-}" = shrink ]; then
-    shrink_into small.lua hunt move.lua --target ./proxy.lua:lookups=once --seeds 1..1 -j 1 --no-report
+    shrink_into small.lua shrink last --runs 60 -j 1 --no-report # the likely edits alone change no option of a fault
     expect_says "shrinking keeps the move, and drops the lag" "$(cat small.lua)" '\{ process.move\(1\), at'
 fi
 

@@ -94,7 +94,7 @@ fi
 
 sed 's|of { port = 82 }|of { port = 83 }|; s|path = "/half"|port = 81, path = "/none"|' s.lua >missed.lua
 run run missed.lua --target ./app.lua --seed 1 --no-report
-expect_said "a fault says what it has missed" 0 'only on other ports' 'no request with its method and path'
+expect_said "a fault says what it has missed" 0 'all traffic went to other ports' 'no request matched the method'
 
 refused() {
     echo "return { workload = register {}, nemesis = every { fault = network.$2 } }" >bad.lua

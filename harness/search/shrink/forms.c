@@ -157,9 +157,9 @@ static struct form changed_form(const struct plan *shrunk, uint32_t changes) {
     }
     if (changes & LOAD && p->has_ops && (p->ops_count || changes & SETTINGS)) {
         use_steady_load(p);
-        edit_times.apply(p, TO_MILLISECONDS); /* no operation depends on them now */
         name_change(&f, "a steady load");
     }
+    if (changes && !p->has_ops) edit_times.apply(p, TO_MILLISECONDS); /* no listed operation depends on them */
     if (changes & LONGER && p->has_timeline && !p->keeps_lengths) {
         lengthen_faults(p);
         name_change(&f, p->events_count ? "longer faults" : "a longer run");

@@ -205,7 +205,7 @@ static void put_metrics(struct buffer *out, const struct metrics_request *m) {
 
 static void put_regression(struct buffer *out, const struct regression *r) {
     struct buffer cause = {}, rest = {};
-    put_string(&cause, "cause = ", bytes_str(r->cause));
+    put_quoted(&cause, "cause = ", bytes_str(r->cause), strchr(r->cause, '"') ? '\'' : '"');
     put_string(&rest, "check = ", bytes_str(r->check));
     if (r->tried) buffer_printf(&rest, ", failed = %u, tried = %u", r->failed, r->tried);
     buffer_printf(&rest, ", seeds = %u%s", r->seeds, r->is_weak ? ", weak = true, inconclusive = true" : "");
