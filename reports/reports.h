@@ -50,12 +50,13 @@ bool outage_of(const struct check_result *c, struct outage *out); /* false for a
 /* Describes each outage and missed limit for a terminal. Returns a text that the caller frees, or NULL for none. */
 char *report_outages_text(const struct report_input *in);
 
-struct failure_story { /* of the violation that decides a run; each text is owned, and may be NULL */
-    char *title;       /* "Stale read on n3" */
-    char *reason;      /* a plainer form of the check's reason */
-    char *sentences;   /* what that lacks, such as the time and the fault; one on each line */
+struct failure_story {   /* of the violation that decides a run; each text is owned, and may be NULL */
+    char *title;         /* "Stale read on n3" */
+    char *reason;        /* a plainer form of the check's reason */
+    char *sentences;     /* what that lacks, such as the time and the fault; one on each line */
+    bool lists_requests; /* the sentences have a row for each blamed operation */
 };
-struct failure_story report_story(const struct report_input *in);
+struct failure_story report_story(const struct report_input *in); /* with in->rundb, it also quotes the logs */
 void story_free(struct failure_story *s);
 
 /* Writes a page for one checked history called `name`, with a picture of the counterexample if it is invalid. Returns

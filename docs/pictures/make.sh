@@ -53,10 +53,10 @@ run your-own-system run leader-kill --target ./store.lua:flush=never --set nodes
 photograph your-own-system 800 your-own-system/*/report.html
 
 run index test leader-kill power-loss stale-reads --mutant raft/leader-reads-locally --no-invariants
-photograph index 480 index/index.html
+photograph index 720 index/index.html
 
-run hunt hunt lagging-leader --target etcd --seeds 9..14 --keep-going --no-shrink
-photograph hunt 640 hunt/hunt.html
+run hunt hunt lagging-leader --target etcd --seeds 9..18 --keep-going --no-shrink
+photograph hunt 900 hunt/hunt.html
 
 run compare compare leader-kill --targets raft,epaxos --set clients=100
 photograph compare 800 compare/compare.html

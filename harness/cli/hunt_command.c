@@ -80,7 +80,7 @@ static void read_stored_failure(const struct cli *c, struct run_result *result) 
         result->why = xstrdup(info.detail);
         if (rundb_load(s, info.run, history, &e) == 0)
             result->story = report_story(&(struct report_input){&info, history, result->checks, result->checks_count,
-                                                                .nodes = run_info_nodes(&info)});
+                                                                .nodes = run_info_nodes(&info), .rundb = s});
     }
     history_free(history);
     run_info_free(&info);

@@ -173,6 +173,12 @@ static bool have_same_outage(const struct check_result *a, const struct check_re
     return outage_of(a, &x) && outage_of(b, &y) && x.wait.start_ns == y.wait.start_ns && strcmp(a->part, b->part) == 0;
 }
 
+/* A cycle of transactions, and what a user's check has printed, say more than the table of their operations. */
+static bool story_replaces_explanation(const struct failure_story *story, const struct check_result *k) {
+    bool has_own_words = check_has(k, TRAIT_SHOWS_OUTPUT) || (k->is_custom && k->table_line);
+    return story->lists_requests && !has_own_words && !(k->picture && k->picture->edges_count);
+}
+
 /* A run that is not valid has its answer in `why`, so the deciding check does not repeat it, and the valid checks are
  * only named. Each check measures another part of an outage, so only the deciding one describes it. */
 static void print_main_checks(const struct cli *c, const struct run_result *r) {
@@ -199,7 +205,8 @@ static void print_main_checks(const struct cli *c, const struct run_result *r) {
         print_wrapped(out, (const char *)names.data, names.size, strlen("  valid: "), true);
     }
     buffer_free(&names);
-    print_explanations(c, r->checks, r->checks_count, true);
+    for (const struct check_result *k = r->checks; k < r->checks + r->checks_count; k++)
+        if (k != run_deciding_check(r) || !story_replaces_explanation(&r->story, k)) print_explanations(c, k, 1, true);
 }
 
 static void print_run_checks(const struct cli *c, const struct run_result *r) {

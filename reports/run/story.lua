@@ -120,7 +120,8 @@ function story.texts(data)
     reason = from and check.detail:sub(1, from - 1) .. (d.misses or d.onset) .. check.detail:sub(to + 1) or ""
   end
   return { story.title(check), reason,
-    text.lines { first or false, o and outage.main_error(o) or false, table.unpack(story.losses(data, check)) } }
+    text.lines { first or false, o and outage.main_error(o) or false, table.unpack(story.losses(data, check)) },
+    check.ops[1] and requests.first_fault(data) and "lists requests" or "" }
 end
 
 return story

@@ -74,6 +74,7 @@ static char *copy_of_item(const json_t *texts, size_t index) {
 struct failure_story report_story(const struct report_input *in) {
     json_t *data = story_json(in), *texts = data ? render_list("run.story.texts", data) : nullptr;
     struct failure_story s = {copy_of_item(texts, 0), copy_of_item(texts, 1), copy_of_item(texts, 2)};
+    s.lists_requests = *text_or(json_string_value(json_array_get(texts, 3)), "");
     json_decref(texts);
     json_decref(data);
     texts_free();

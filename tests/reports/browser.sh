@@ -53,13 +53,13 @@ expect_says "a line has harrow's time, not its own" "$lines" '^ +1\.[0-9]{6} n1 
 expect_says "a line in pieces has the time of its end" \
     "$(awk "BEGIN {print $(time_of 'in two pieces') - $(time_of 1999)}")" '^0\.2(5|49)'
 opening() {
-    sed -n '/<ol class="events">/,/<\/ol>/{s/.*<ol class="events">//;s/<\/ol>.*//;s/<[^>]*>//g;p}' \
-        "${1:-hostile}"/*/report.html
+    sed 's/<ol class="events/\n&/; s/<\/ol>/&\n/' "${1:-hostile}"/*/report.html |
+        sed -n '/<ol class="events/,/<\/ol>/{s/<[^>]*>//g;p}'
 }
 first=$(opening)
 expect_says "the opening has a fault's links and strength" "$first" 'from n2 n3 to n1 \(delay 0.3 s\)'
 expect_says "and a log line" "$first" 'n[123]1999.*the leader is late'
-expect_says "and the wrong read with its node" "$first" 'n[123]#[0-9]+ read &lt;/script.*&quot; ok'
+expect_says "and the wrong read with its node" "$first" '#[0-9]+ [a-z0-9. ]+: read &lt;/script.*&quot; to n[123] ok'
 rm hostile/*/report.html
 run report last --out hostile
 expect "the stored run gives the same opening" [ "$(opening)" = "$first" ]
