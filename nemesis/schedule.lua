@@ -7,9 +7,8 @@ local lib = core.import("nemesis/cluster.lua")
 --| @type Nemesis = fun(cluster: Cluster): any [faults/schedules]
 --| A function that injects faults while the clients work. Write your own, or get one from a schedule such as `every`.
 --|
---| The end of a run stops all nemeses. For a function of your own, the `faults` check then says where it was, as in
---| "nemesis 1 was still waiting at line 7", unless it had begun to repeat its kinds of fault. The run also gets a
---| [note](runs.md#notes) if the function had more faults to start. It is unknown if the function had
+--| The end of a run stops all nemeses. If a function of your own had more faults to start, the run gets a
+--| [note](runs.md#notes) that names them or the line that it had reached. The run is unknown if the function had
 --| yet to reach its first fault or an [expectation](checks.md#expectations).
 
 -- Several faults as one: started in order, and ended in reverse order. With a `step`, it waits for that long between

@@ -88,16 +88,17 @@ local function print_settings(out, settings)
 end
 
 function results.targets(out, targets)
+  local has_settings = out.verbose or #targets == 1
   for _, target in ipairs(targets) do
-    if out.brief and #targets > 1 then
+    if out.brief and not has_settings then
       local line = ("%-14s %s%s"):format(target.name, target.missing and "(not installed) " or "", target.doc)
       out:line("%s", #line > out.columns and line:sub(1, out.columns - 3):gsub(" %S*$", " ...") or line)
     else
       out:line("%-14s %s%s", target.name, target.doc, target.missing and " (" .. target.missing .. ")" or "")
-      print_settings(out, target.settings)
+      if has_settings then print_settings(out, target.settings) end
     end
   end
-  if out.brief and #targets > 1 then out:line("`harrow targets NAME` describes one, with its settings.") end
+  if not has_settings then out:line("`harrow targets NAME` describes one, with its settings.") end
 end
 
 function results.models(out, all)

@@ -127,9 +127,18 @@ static const struct field block_latency_fields[] = {
     {FIELD(block_latency, p99, AS_OBJECT), percentile_fields},
     {},
 };
+static const struct field block_part_fields[] = {
+    {FIELD(block_part, requests, AS_INTEGER)},
+    {FIELD(block_part, unanswered, AS_INTEGER)},
+    {FIELD_ARRAY(block_part, latencies, AS_OBJECT), block_latency_fields},
+    {FIELD_ARRAY(block_part, served_in_time, AS_REAL)},
+    {},
+};
 static const struct field block_fields[] = {
     {FIELD(result_block, title, AS_TEXT)},
     {FIELD(result_block, name, AS_TEXT)},
+    {FIELD(result_block, former_title, AS_TEXT)},
+    {FIELD_ARRAY(result_block, parts, AS_OBJECT), block_part_fields},
     {FIELD(result_block, start_ns, AS_INTEGER)},
     {FIELD(result_block, requests, AS_INTEGER)},
     {FIELD(result_block, unanswered, AS_INTEGER)},

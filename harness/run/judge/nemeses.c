@@ -66,21 +66,6 @@ static bool served_after(const struct facts *f, uint32_t nodes, uint64_t time_ns
     return false;
 }
 
-/* A node that finds its disk full may exit before any write has failed. */
-static bool has_stopped_node(const struct facts *f, uint32_t fault) {
-    for (size_t i = 0; i < f->exits.deliveries_count; i++) {
-        const struct delivery *d = &f->exits.deliveries[i];
-        if (d->fault != fault || d->kind != DELIVERY_WRITE_ERROR) continue;
-        for (size_t k = 0; k < f->exits.exits_count; k++) {
-            const struct node_exit *x = &f->exits.exits[k];
-            if (x->node == d->node && d->first_ns <= x->time_ns && x->time_ns <= f->history->faults[fault].end_ns &&
-                !exit_is_routine(f, x))
-                return true;
-        }
-    }
-    return false;
-}
-
 /* Says whether a fault is tested, as the description of `faults` below defines it. An effect alone is not enough.
  * For example, a power loss at the very end may have lost a write, but only a later request could show that. */
 static enum fault_test test_of(const struct facts *f, uint32_t fault) {
@@ -88,7 +73,7 @@ static enum fault_test test_of(const struct facts *f, uint32_t fault) {
     if (fault < n->skipped_count && n->skipped[fault]) return SKIPPED;
     if (hits_idle_links(f, fault))
         return f->service.messages.servers && !n->idle_links_ok ? NO_MESSAGES : BY_OPERATIONS;
-    if (!f->history->faults[fault].affected && !has_stopped_node(f, fault)) return NO_EFFECT;
+    if (!fault_took_effect(f, fault)) return NO_EFFECT;
     uint32_t hit = are_independent(f) ? f->scopes[fault].nodes & ~n->dead : 0;
     if (served_after(f, hit, f->history->faults[fault].start_ns)) return BY_OPERATIONS;
     /* Shrinking removes the operations after a fault if an invariant shows the failure. */

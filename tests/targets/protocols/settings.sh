@@ -5,7 +5,9 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
 run targets
-expect_says "harrow targets lists the settings" "$out" '^ +:disk=log\|none$'
+expect_none "harrow targets has one line for each target" "$(grep '^ ' out.txt || true)"
+run targets vr
+expect_says "with a name, it lists the settings" "$out" '^ +:disk=log\|none$'
 expect_refused "an unknown value is refused, with the known ones" 'no setting disk=tape; it has disk=log\|none' \
     run calm --target vr:disk=tape
 expect_refused "and so by a node" 'no setting disk=tape' \
