@@ -6,7 +6,7 @@
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
-night=(--set clients=10 --seed 1 --time 36000 --set rate=2000)
+night=(--seed 1 --time 36000 --set rate=2000)
 
 limited() { # OPTION KILOBYTES ARGUMENTS...
     # shellcheck disable=SC2016
@@ -50,7 +50,7 @@ if [ "${1:-quick}" = quick ]; then
     expect_early_end "a lack of memory" memory 'ulimit -d'
     expect_same_again "harrow check repeats its checks"
 
-    short=(leader-kill --set clients=10 --seed 1 --time 60 --no-report --json)
+    short=(leader-kill --seed 1 --time 60 --no-report --json)
     run run "${short[@]}"
     hash=$(field trace_hash <out.txt)
     limited -v 400000 run "${short[@]}"
@@ -66,7 +66,7 @@ if [ "${1:-quick}" = quick ]; then
     finish
 fi
 
-expect_bytes_per_operation 450 25 100 leader-kill --set clients=10 --set rate=2000 --set segment_bytes=65536
+expect_bytes_per_operation 450 25 100 leader-kill --set rate=2000 --set segment_bytes=65536
 expect_bytes_per_operation 450 400 1200 leader-isolation --set segment_bytes=65536 # its nemesis is a function
 
 echo 'return { nodes = 3, time = 320, cluster = { segment_bytes = 65536 }, workload = register { rate = 100 },

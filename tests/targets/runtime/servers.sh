@@ -75,9 +75,9 @@ check_store() {
     fi
     extract store.py
     extract store.lua
-    run_local "$scenarios/leader-kill.lua" --target ./store.lua --set nodes=1 --set clients=10 --time 15
+    run_local "$scenarios/leader-kill.lua" --target ./store.lua --set nodes=1 --time 15
     expect_valid "the store of the documentation is valid"
-    run_local "$scenarios/leader-kill.lua" --target ./store.lua:flush=never --set nodes=1 --set clients=10 --time 15
+    run_local "$scenarios/leader-kill.lua" --target ./store.lua:flush=never --set nodes=1 --time 15
     expect_status "what it forgets with flush=never is found" 1
     expect_output "and how to run that again names the setting" 'harrow run .*--target \./store\.lua:flush=never'
 
@@ -199,7 +199,7 @@ conflicts='return {
 
 check_nats() {
     can "nats in real time" nats || return 0
-    run_local "$scenarios/leader-kill.lua" --target nats:expect=stream --set nodes=3 --set clients=10 --time 15
+    run_local "$scenarios/leader-kill.lua" --target nats:expect=stream --set nodes=3 --time 15
     # The replicas of NATS 2.9 drift apart after a restart (its issue 4174). harrow looks at that last.
     local drift=''
     [[ $(PATH=$PATH:/usr/sbin nats-server --version) != *2.9.* ]] || drift='|[a-z]+ +n. has not caught up'

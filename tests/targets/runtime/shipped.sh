@@ -111,7 +111,7 @@ END
 check_consul() {
     local short=(--set nodes=3 --time 12)
     expect_upkeep consul
-    expect_repeats leader-kill consul --set clients=10 "${short[@]}" --set rate=60
+    expect_repeats leader-kill consul "${short[@]}" --set rate=60
     expect_answer "a partition does no harm" 0 'append +valid' majority-split consul "${short[@]}" --set rate=60
     expect_answer "stale reads show" 1 'append +invalid.* stale' majority-split consul:reads=stale "${short[@]}"
     expect_answer "tokens rise" 0 'fencing +valid' fenced-lock consul "${short[@]}" --set min_ops=50
@@ -133,7 +133,7 @@ check_consul() {
 check_hashicorp-raft() {
     local short=(--set nodes=3 --time 12 --set rate=60)
     expect_upkeep hashicorp-raft
-    expect_repeats leader-kill hashicorp-raft:snapshots=50 --set clients=10 "${short[@]}"
+    expect_repeats leader-kill hashicorp-raft:snapshots=50 "${short[@]}"
     expect_answer "a leader that is cut off does no harm" 0 'linearizable +valid' leader-isolation hashicorp-raft \
         "${short[@]}" --time 15
     expect_answer "local reads are stale" 1 'linearizable +invalid' leader-isolation hashicorp-raft:reads=local \
@@ -183,7 +183,7 @@ check_vault() {
         workload = register { keys = 1, clients = 12, rate = 30, mix = { read = 3, write = 1 } }'
     expect_answer "a stale read after a pause breaks no promise" 2 'linearizable +unknown .*promises' short.lua vault
     expect_answer "a deposed node stops being active" 0 'linearizable +valid' deposed-leader vault
-    expect_repeats leader-kill vault --set clients=10 --set nodes=3 --time 10 --set rate=30 --set min_ops=50
+    expect_repeats leader-kill vault --set nodes=3 --time 10 --set rate=30 --set min_ops=50
 }
 
 [ $# -gt 0 ] ||

@@ -271,7 +271,7 @@ check_user() { # name
     local who=$1 store=$temporary/$1
     mkdir -p "$store"
     [ ${#as[@]} -eq 0 ] || chown 65534:65534 "$store"
-    run run "$scenarios/leader-kill.lua" --set clients=10 --world local --time 16 --seed 1 --out "$store" --no-report
+    run run "$scenarios/leader-kill.lua" --world local --time 16 --seed 1 --out "$store" --no-report
     if [ "$status" -eq 254 ] && grep -q 'cannot create namespaces' err.txt; then
         skip "local world as $who: user namespaces are not available"
         return
@@ -289,7 +289,6 @@ check_user() { # name
 
     # kill -9 in the middle: the outermost process, as an impatient user does.
     "${as[@]}" "$harrow" run "$scenarios/leader-kill.lua" --world local --time 30 --seed 2 --out "$store" --no-report \
-        --set clients=10 \
         >killed.txt 2>&1 </dev/null &
     local pid=$!
     await under_way "$store" || true

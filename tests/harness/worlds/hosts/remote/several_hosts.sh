@@ -59,7 +59,7 @@ END
 }
 
 check_short_run() {
-    run_on_hosts leader-kill --set clients=10 --set min_ops=100 --time 9
+    run_on_hosts leader-kill --set min_ops=100 --time 9
     expect_valid "leader-kill is valid with five nodes on two hosts"
     expect_says "the leader was killed" "$out" '^ *faults +valid'
     expect_none "the log of each node has come back" "$(grep -L event_type "$store"/leader-kill-*/n{1..5}/log 2>&1)"
