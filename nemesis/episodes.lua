@@ -38,7 +38,7 @@ local function await_trigger(cluster, scene, strike, node)
   if not strike.when or strike.when == "done" then return node end
   local watched = strike.on == "anyone" and lib.everyone(cluster) or node
   local reached = cluster:await(strike.when, watched, MOMENT_WAIT * scene.patience)
-  if not reached then report_miss(scene, 'waited for "%s" in vain, and then struck anyway', strike.when) end
+  if not reached then report_miss(scene, 'did not see "%s" in time, and struck without it', strike.when) end
   return reached or node
 end
 

@@ -47,6 +47,11 @@ const char *fault_further_parameters(const struct fault_record *f) {
     return !f->cuts ? f->parameters : second ? second + 1 : "";
 }
 
+/* The parameters of lost replies are how harrow injects them: with a filter for packets that carry data. */
+static const char *shown_parameters(const struct history *h, const struct fault_record *f) {
+    return strcmp(history_text(h, f->name), "lost replies") == 0 ? "" : fault_further_parameters(f);
+}
+
 /* Only a colour of the form "#rrggbb" is safe in styles and scripts. */
 static const char *fault_colour(const struct history *h, const struct fault_record *f) {
     const char *colour = history_text(h, f->colour);
@@ -68,11 +73,11 @@ json_t *faults_json(const struct history *h, uint32_t nodes, uint64_t end_ns) {
             faults,
             json_pack("{sI so so so so ss sf sf sb sI sI sI}", "id", (json_int_t)i, "title",
                       raw_text(fault_title(h, f, nodes)), "name", raw_text(text_or(history_text(h, f->name), "fault")),
-                      "detail", raw_text(history_text(h, f->detail)), "parameters",
-                      raw_text(fault_further_parameters(f)), "colour", fault_colour(h, f), "start",
-                      ns_to_seconds(f->start_ns), "stop", ns_to_seconds(fault_end_ns(f, end_ns)), "healed",
-                      f->end_ns != UINT64_MAX, "nodes", (json_int_t)nodes_in_lanes(f, nodes), "affected",
-                      (json_int_t)f->affected, "offered", (json_int_t)f->offered));
+                      "detail", raw_text(history_text(h, f->detail)), "parameters", raw_text(shown_parameters(h, f)),
+                      "colour", fault_colour(h, f), "start", ns_to_seconds(f->start_ns), "stop",
+                      ns_to_seconds(fault_end_ns(f, end_ns)), "healed", f->end_ns != UINT64_MAX, "nodes",
+                      (json_int_t)nodes_in_lanes(f, nodes), "affected", (json_int_t)f->affected, "offered",
+                      (json_int_t)f->offered));
     }
     return faults;
 }

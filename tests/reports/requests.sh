@@ -34,6 +34,7 @@ expect "the header names only the fault that touched it" \
     says "$page" 'touched by lost replies from db to app-1 \(1 of 4 faults\)'
 expect "the page has the request, the fault and the log line" says "$page" \
     'order cart-[0-9]+ to app-[12] no answer .{0,40}lost replies from db to app-1.{0,60} app-[12] error: no answer from'
+expect_none "nor does it show how harrow injects that fault" "$(grep -o 'tcp and ip.\{20\}' <<<"$page" || true)"
 expect "the diagram leaves out the harmless faults" \
     [ "$(grep -o '"name":"\(earlier \)\?fault"' store/*/report.html | wc -l)" = 1 ]
 
