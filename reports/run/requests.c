@@ -10,11 +10,13 @@
 #include "base/cluster/members.h"
 #include "base/cluster/node_names.h"
 #include "base/json.h"
+#include "history/fault_names.h"
 #include "history/reads.h"
 #include "reports/run/run.h"
 
-constexpr uint64_t SOON_NS = NS_PER_S;  /* after a request, or before a crash */
-constexpr uint64_t HELD_UP_FACTOR = 10; /* times the median try */
+constexpr uint64_t SOON_NS = NS_PER_S;   /* after a request, or before a crash */
+constexpr size_t SEARCHED_MAX = 100'000; /* values, for the last read that has an element */
+constexpr uint64_t HELD_UP_FACTOR = 10;  /* times the median try */
 
 /* What a fault did to a request, the most telling first. A request without an answer may be half done, which most bugs
  * need. Next comes the loss of what an answered request had stored. */
@@ -25,6 +27,7 @@ enum how : uint8_t {
     HOW_HELD_UP,
     HOW_CUT,
     HOW_DOWN,
+    HOW_CLOCK, /* requests.lua ranks it higher if it touched several requests */
     HOW_DURING,
     HOW_BETWEEN,
     HOW_BEFORE, /* it touched the node of a failure that has no operations */
@@ -34,7 +37,7 @@ static const struct {
     const char *name;
     int rank; /* the help of `touched` lists the same order */
 } hows[] = {{"unanswered", 1}, {"lost_files", 2}, {"down_soon", 3}, {"held_up", 3}, {"cut", 3},
-            {"down", 4},       {"during", 5},     {"between", 5},   {"before", 1}};
+            {"down", 4},       {"clock", 5},      {"during", 5},    {"between", 5}, {"before", 1}};
 
 struct effects {               /* of a fault */
     uint32_t down, lost_files; /* masks of nodes */
@@ -138,24 +141,48 @@ static bool is_late(const struct follower *f, const struct fault_record *fault, 
     return fault->start_ns > t->start_ns && fault->start_ns - t->start_ns > f->held_up_ns;
 }
 
+/* By the names that the nemesis library gives to faults. */
+static bool is_named(const struct history *h, const struct fault_record *fault, const char *prefix) {
+    return text_begins_with(history_text_bytes(h, fault->name), bytes_str(prefix));
+}
+
 static enum how how_during(const struct follower *f, uint32_t fault, const struct try_record *t) {
     const struct fault_record *record = &f->h->faults[fault];
     if (!hits_used(f, record, t->node)) return HOW_UNTOUCHED;
+    if (is_named(f->h, record, "clock")) return record->nodes >> t->node & 1 ? HOW_CLOCK : HOW_DURING;
     if (is_late(f, record, t) && !f->effects[fault].down) return HOW_DURING; /* an exit may still end it */
     if (is_unanswered(t)) return HOW_UNANSWERED;
     if (t->outcome == TRY_REFUSED) return HOW_BETWEEN; /* it had no effect */
-    if (length_ns(t) > f->held_up_ns) return HOW_HELD_UP;
-    return record->cuts && hits_node(f, record, t->node) ? HOW_CUT : HOW_DURING;
+    bool answers_at_once = is_named(f->h, record, "HTTP error") || is_named(f->h, record, "HTTP abort");
+    if (length_ns(t) > f->held_up_ns && !answers_at_once) return HOW_HELD_UP;
+    return record->cuts && fault_nodes_hit(record, f->places) >> t->node & 1 ? HOW_CUT : HOW_DURING;
 }
 
-static enum how how_after(const struct follower *f, uint32_t fault, const struct try_record *t) {
+/* Returns when a read last returned what the try had added to a set or a list, or else when the try ended. */
+static uint64_t last_seen_ns(const struct follower *f, const struct try_record *t) {
+    const struct history *h = f->h;
+    size_t searched = 0;
+    if (!value_is_scalar(h->argument[t->op])) return t->end_ns;
+    for (uint32_t op = h->count; op-- > t->op && searched++ < SEARCHED_MAX;) {
+        struct value list = h->result[op];
+        if (h->f[op] != OP_READ || h->status[op] != OP_OK || h->key[op] != h->key[t->op]) continue;
+        for (uint32_t i = 0; list.kind == VALUE_LIST && h->invoke_ns[op] < f->last_ns && i < list.size; i++, searched++)
+            if (history_value_equal(h, h->pool[list.first + i], h->argument[t->op]))
+                return MAX(h->invoke_ns[op], t->end_ns);
+    }
+    return t->end_ns;
+}
+
+/* A fault that came before the element was last seen has hardly lost it. */
+static enum how how_after(const struct follower *f, uint32_t fault, const struct try_record *t, uint64_t seen_ns) {
     const struct fault_record *record = &f->h->faults[fault];
     const struct effects *effects = &f->effects[fault];
     if (record->start_ns > f->last_ns || t->outcome == TRY_REFUSED) return HOW_UNTOUCHED;
     if (operation_is_read(f->h, t->op)) return HOW_UNTOUCHED; /* it has stored nothing */
+    if (record->start_ns < seen_ns) return effects->down & f->used[t->node] ? HOW_DOWN : HOW_UNTOUCHED;
     if (effects->lost_files & f->used[t->node]) return HOW_LOST_FILES;
 
-    bool is_soon = record->start_ns - t->end_ns <= SOON_NS;
+    bool is_soon = record->start_ns - seen_ns <= SOON_NS;
     if (is_soon && effects->down & sharing_nodes(f, t->node)) return HOW_DOWN_SOON;
     if (effects->down & f->used[t->node]) return HOW_DOWN;
     return is_soon && hits_used(f, record, t->node) ? HOW_BETWEEN : HOW_UNTOUCHED;
@@ -218,10 +245,11 @@ static double chance_of_exit(const struct follower *f, uint64_t within_ns) {
     return exits * (double)within_ns / (double)MAX(f->end_ns, 1);
 }
 
-static double chance_of_cut(const struct follower *f, uint32_t node) {
+static double chance_of_overlap(const struct follower *f, const struct fault_record *fault, uint32_t node) {
     double tries = 0;
     for (uint32_t i = 0; i < f->h->faults_count; i++)
-        if (f->h->faults[i].cuts && hits_node(f, &f->h->faults[i], node)) tries += f->effects[i].during[node].answered;
+        if (have_same_name(f->h, &f->h->faults[i], fault) && hits_node(f, &f->h->faults[i], node))
+            tries += f->effects[i].during[node].answered;
     return tries / (double)MAX(f->answered, 1);
 }
 
@@ -243,16 +271,19 @@ static bool hits_only_front_ends(const struct follower *f, const struct fault_re
 }
 
 /* Orders the touches of one rank; less is more telling. */
-static double distance_of(const struct follower *f, uint32_t number, enum how how, const struct try_record *t) {
+static double distance_of(const struct follower *f, uint32_t number, enum how how, const struct try_record *t,
+                          uint64_t seen_ns) {
     const struct fault_record *fault = &f->h->faults[number];
     if (how == HOW_UNANSWERED || how == HOW_HELD_UP) {
         double doubt = 1 - hurt_share(f, number, how, t->node) * covered_share(f, number, t);
         return how == HOW_UNANSWERED ? doubt : chance_of_delay(f, t) * (1 + doubt);
     }
-    if (how == HOW_CUT) return chance_of_cut(f, t->node);
+    if (how == HOW_CUT || how == HOW_CLOCK) return chance_of_overlap(f, fault, t->node);
     if (overlaps(fault, t)) return !hits_node(f, fault, t->node);
 
-    uint64_t after_ns = fault->start_ns - t->end_ns + (hits_used(f, fault, t->node) ? 0 : SOON_NS / 2);
+    if (fault->start_ns < seen_ns) return ns_to_seconds(f->end_ns + seen_ns - fault->start_ns); /* after all others */
+
+    uint64_t after_ns = fault->start_ns - seen_ns + (hits_used(f, fault, t->node) ? 0 : SOON_NS / 2);
     if (hits_only_front_ends(f, fault)) after_ns += SOON_NS / 2;
     return how == HOW_DOWN_SOON ? chance_of_exit(f, after_ns) : ns_to_seconds(after_ns);
 }
@@ -264,11 +295,12 @@ static void add_touch(json_t *all, uint32_t fault, enum how how, double distance
 
 static json_t *touches_of_try(const struct follower *f, const struct try_record *t) {
     json_t *all = json_array();
+    uint64_t seen_ns = t->outcome == TRY_REFUSED ? t->end_ns : last_seen_ns(f, t);
     for (uint32_t i = 0; t->node < f->places && i < f->h->faults_count; i++) {
         const struct fault_record *fault = &f->h->faults[i];
         if (!took_effect(fault) || fault->end_ns <= t->start_ns) continue;
-        enum how how = overlaps(fault, t) ? how_during(f, i, t) : how_after(f, i, t);
-        if (how != HOW_UNTOUCHED) add_touch(all, i, how, distance_of(f, i, how, t));
+        enum how how = overlaps(fault, t) ? how_during(f, i, t) : how_after(f, i, t, seen_ns);
+        if (how != HOW_UNTOUCHED) add_touch(all, i, how, distance_of(f, i, how, t, seen_ns));
     }
     return all;
 }

@@ -14,9 +14,11 @@ local elements = require "reports.run.elements"
 --| nodes, or on a link between them. harrow ranks such faults in this order:
 --|
 --| 1. It was active during a try that got no answer. Of several, first the kind that did so most often.
---| 2. It came after a request and before the last one, and a node lost files.
---| 3. It held up a try for over 10 times the median, cut a link of the try's node, or took a node down within 1 s after
---|    a try. That may also be a worker that uses the same nodes. The less likely coincidence comes first.
+--| 2. It came after a request and before the last one, and a node lost files. For an element of a set or a list,
+--|    "after" means after the last read that returned it.
+--| 3. It held up a try for over 10 times the median, cut off the try's node, gave it a wrong clock during two requests,
+--|    or took a node down within 1 s after a try. That may also be a worker that uses the same nodes. The less likely
+--|    coincidence comes first.
 --| 4. It took a node down later, but before the last request.
 --| 5. It was active during any other try, or began within 1 s after one.
 --|
@@ -27,7 +29,8 @@ local requests = {}
 local FAULTS_MAX, OPS_MAX, TRIES_MAX = 3, 6, 3 -- that are shown
 local OP_BYTES_MAX, LINE_BYTES_MAX = 36, 200 -- in the terminal
 local PAGE_BYTES_MAX = 400
-local WEAK = { during = true, between = true } -- named only if no fault did more
+local COINCIDENCE_RANK = 3 -- see `hows` in requests.c
+local WEAK = { during = true, between = true, clock = true } -- named only if no fault did more
 local TRY_OUTCOMES = { answered = "answered", refused = "refused", timeout = "no answer", unknown = "no answer" }
 local EFFECTS = {
   unanswered = "touched a request that got no answer",
@@ -36,6 +39,8 @@ local EFFECTS = {
   held_up = "touched a request that was held up",
   cut = "touched a request: its node lacked a link",
   down = "touched these requests: a node went down between them",
+  clocks = "touched several requests: their node had a wrong clock",
+  clock = "touched a request",
   during = "touched a request",
   between = "touched these requests: it came between them",
   before = "touched that node just before",
@@ -51,9 +56,15 @@ end
 -- The check's operations must be annotated.
 function requests.prepare(data, check)
   if not data.node_touches then return end
-  local best = {}
+  local best, clocks = {}, {}
   local function note(touch, op)
     touch.op = op and op.id
+    local other = clocks[touch.fault]
+    if touch.how == "clock" and other and other.op ~= touch.op then -- a clock matters where two times are compared
+      touch.how, touch.rank, touch.distance = "clocks", COINCIDENCE_RANK, touch.distance * other.distance
+    elseif touch.how == "clock" then
+      clocks[touch.fault] = touch
+    end
     if not best[touch.fault] or is_stronger(touch, best[touch.fault]) then best[touch.fault] = touch end
   end
   data.requests = check.picture and check.picture.edges[1] and check.ops or elements.essential(check.ops)

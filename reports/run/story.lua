@@ -47,6 +47,11 @@ local function circumstances(data, check)
     if #active > #shown then table.insert(shown, text.plural(#active - #shown, "other")) end
     return ("%s, under the fault%s %s."):format(when, active[2] and "s" or "", text.list(shown))
   end
+  local count = #scene.faults_until(data, span)
+  if count > 1 then
+    return ("%s, after %d faults. Any of them may be the cause; the last was %s."):format(when, count,
+      describe(earlier[#earlier]))
+  end
   return when .. (earlier[1] and ", after the fault " .. describe(earlier[#earlier]) or ", before any fault") .. "."
 end
 
