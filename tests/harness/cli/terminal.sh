@@ -41,9 +41,10 @@ expect_said "a caveat of a valid run stays" 0 '^  latency +valid .*left out'
 on_terminal run stale-reads --seed 1 --time 8 --no-report --target zab:reads=local
 expect_said "and so does each weakened check" 0 '^  sequential +valid .*checked as' '^  settings +valid +not applied'
 expect_one_screen run stale-reads --seed 1 "${mistake[@]}"
-expect_says "it says what it leaves out" "$out" 'more lines; --verbose prints all'
+expect_says "it says that it leaves something out" "$out" '--verbose prints all details'
 expect_says "and keeps the table of the offending operations" "$out" '^ +[0-9.]+ .* write .* ok$'
 expect_one_screen check last
+expect_says "a check says how much" "$out" 'more lines; --verbose prints all'
 on_terminal check last --verbose
 expect_same "--verbose prints what a pipe gets" "$out" "$("$harrow" check last || true)"
 expect_one_screen hunt stale-reads --seeds 1..50 --no-shrink "${mistake[@]}"
