@@ -61,12 +61,12 @@ struct follower {
     struct map64 routine_lines;
 };
 
-/* If the world does not see connections, each node may use all of its kind, as those of the bundled protocols do. */
+/* If the world does not see connections, each node may use all others, as those of the bundled protocols do. */
 static void find_used_nodes(struct follower *f) {
     uint32_t all = first_nodes(f->places), seen = 0;
     EACH_PLACE(node, all) seen |= f->h->callees[node];
     EACH_PLACE(node, all) {
-        f->peers[node] |= all & (seen ? f->h->callees[node] : node_siblings(node));
+        f->peers[node] |= seen ? all & f->h->callees[node] : all;
         EACH_PLACE(replica, all & f->h->callees[node] & node_siblings(node)) f->peers[replica] |= 1u << node;
     }
 

@@ -10,12 +10,16 @@
 #define MARGIN_COLUMNS 16u /* beside a plot, for its labels */
 
 /* A server's line must not send commands to the terminal. */
-static void rendered_print(const char *function, const json_t *data, struct buffer *out) {
-    for (struct bytes rest = bytes_str(render_text(function, data)); rest.size;) {
+static void harmless_print(const char *text, struct buffer *out) {
+    for (struct bytes rest = bytes_str(text); rest.size;) {
         uint32_t c = utf8_take(&rest);
         utf8_put(out, (c < ' ' && c != '\n') || character_misleads(c) ? ' ' : c);
     }
     buffer_printf(out, "%s", "");
+}
+
+static void rendered_print(const char *function, const json_t *data, struct buffer *out) {
+    harmless_print(render_text(function, data), out);
     texts_free();
 }
 
@@ -68,7 +72,9 @@ char *report_outages_text(const struct report_input *in) {
 
 static char *copy_of_item(const json_t *texts, size_t index) {
     const char *text = text_or(json_string_value(json_array_get(texts, index)), nullptr);
-    return text ? xstrdup(text) : nullptr;
+    struct buffer copy = {};
+    if (text) harmless_print(text, &copy);
+    return text ? buffer_text(&copy) : nullptr;
 }
 
 struct failure_story report_story(const struct report_input *in) {

@@ -38,9 +38,13 @@ expect_none "nor does it show how harrow injects that fault" "$(grep -o 'tcp and
 expect "the diagram leaves out the harmless faults" \
     [ "$(grep -o '"name":"\(earlier \)\?fault"' store/*/report.html | wc -l)" = 1 ]
 
+sed -i 's/timed out$/timed out \x1b]0;title\x07/' store/*/logs.txt
+run show last
+expect_said "a log line is quoted without its commands to the terminal" 0 'logged: .*timed out +]0;title'
+
 sqlite3 store/harrow.db 'DROP TABLE callees'
 run show last
-expect_said "a run of an earlier release, which stored no connections, is told, too" 0 '^why +Failed check: '
+expect_said "a run of an earlier release, which stored no connections, is told, too" 0 "${followed[0]}"
 
 sed -i 's/to = "app-1"/to = "app"/' orders.lua # then every append in that time is applied twice
 run run orders.lua --target ./application.lua:bug=retry --set bug=retry --world local --out local
