@@ -42,7 +42,7 @@ local function remarks(coverage)
     logs.stand_in and {
       "estimated from the logs, which cannot show what code never ran: "
         .. text.plural(logs.kinds, "distinct message"),
-      logs.kinds > 0 and growth_text(logs.growth) or nil,
+      logs.kinds > 0 and (coverage.programs[1] and "the logs: " or "") .. growth_text(logs.growth) or nil,
     } or {},
     coverage.notes,
     { left_out[1] and "not counted as the system's own: " .. table.concat(left_out, ", ") },

@@ -1,6 +1,9 @@
 /* The option --write of hunt and shrink: saves a shrunk failure as a regression test, and says how good that is. */
 #include "harness/cli/cli.h"
 
+#include <stdlib.h>
+#include <sys/stat.h>
+
 #include "base/clock.h"
 #include "base/file.h"
 #include "harness/run/drive/conceal.h"
@@ -32,7 +35,23 @@ static void print_test(const struct cli *c, const struct regression_test *t, dou
 
     fprintf(out, "weak     this test may pass although the bug is still there, so a pass is unknown; %s\n",
             t->stopped_early ? "harrow had to stop before it had measured enough"
-                             : "too few other seeds failed. `harrow shrink --runs N` tries more");
+                             : "too few other seeds were tried, or failed. `harrow shrink --runs N` tries more");
+}
+
+/* harrow wrote the file that it replaces, but the user may have edited it since. */
+static int keep_former_test(const struct cli *c, const char *path, const struct buffer *text, struct error *e) {
+    struct stat status;
+    if (stat(path, &status) || !S_ISREG(status.st_mode)) return 0;
+
+    struct buffer former = {};
+    bool differs = file_read(path, SIZE_MAX - 1, &former) == 0 && former.size &&
+                   !bytes_equal(bytes_of(former.data, former.size), bytes_of(text->data, text->size));
+    char *copy = xformat("%s~", path);
+    int failed = differs ? file_replace(copy, &former, e) : 0;
+    if (differs && !failed) fprintf(cli_out(c), "kept     the former test as %s\n", copy);
+    free(copy);
+    buffer_free(&former);
+    return failed;
 }
 
 int cli_write_test(const struct cli *c, const struct shrunk *s, uint64_t deadline_wall_ns, json_t **out, uint64_t *seed,
@@ -50,7 +69,7 @@ int cli_write_test(const struct cli *c, const struct shrunk *s, uint64_t deadlin
     print_test(c, &t, ns_to_seconds(monotonic_ns() - start_ns));
     struct buffer text = {};
     run_conceal_scenario(&s->options, bytes_of(t.text.data, t.text.size), &text);
-    int failed = file_replace(how.path, &text, e);
+    int failed = keep_former_test(c, how.path, &text, e) ? -1 : file_replace(how.path, &text, e);
     buffer_free(&text);
     *seed = t.seed;
     *out = json_pack("{s:o, s:I, s:I, s:I, s:b, s:s, s:I, s:o}", "check", json_text(r->check), "failed",

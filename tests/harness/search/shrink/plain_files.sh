@@ -56,8 +56,10 @@ cp project/own.lua before.lua
 expect_refused "--write keeps a file of the user's" 'harrow did not write it' shrink "$original" --write before.lua
 expect_refused "also in a hunt" 'harrow did not write it' hunt project/own.lua --seeds 1..2 --write before.lua
 expect "and leaves it as it was" cmp project/own.lua before.lua
+echo "-- a remark of the user's" >>$test
 write $test
 expect_status "it replaces its own" 0
+expect "but keeps what the user has added to it" grep -q "a remark of the user's" "$test~"
 : >empty.lua
 write empty.lua
 expect_status "and an empty one" 0
