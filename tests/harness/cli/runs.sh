@@ -113,7 +113,7 @@ echo 'return { nodes = 3, time = 8, workload = register { rate = 200, clients = 
 run run follower.lua --seed 1 --set try_timeout=0.2 --no-report
 run report --latency last --verbose
 expect_says "a latency report names the settings" "$out" 'seed 1, with --set try_timeout=0.2: valid$'
-expect_says "and each fault" "$out" '^4.0 s  n[1-3] killed( +[0-9.]+){3}$'
+expect_says "and each fault" "$out" '^4.0 s  n[1-3] killed \(a follower\)( +[0-9.]+){3}$'
 expect_none "a fault that moved nothing has no failover" "$(grep -i failover out.txt || true)"
 expect_says "the page has the load and the run's command" "$(tr -d '\n' <"$(sed -n 's/^report  *//p' out.txt)")" \
     '200 ops/s.*harrow run follower.lua [^<]*try_timeout=0.2.*n[1-3] killed'

@@ -72,7 +72,7 @@ network.jitter|0.4|seen seen seen seen|writes are slow|clients = 60
 network.bandwidth|10000|seen seen seen seen|writes are slow|clients, rate, time = 20, 0, 4
 network.regions|{ names = { "a" }, placement = { 1, 1, 1 }, rtt = { { 0.1 } } }|seen seen seen seen|writes are slow'
 # The other fields of a scenario say what to do or to check, alike in every world. cluster/metrics.sh tests the last.
-others='doc needs clients workload surge operations nemesis checks expect regression directory'
+others='doc needs clients workload surge operations nemesis checks expect regression directory extends'
 others+=' cluster client network settings metrics'
 
 scenario() { # Lua statements that change the fields
