@@ -47,10 +47,10 @@ holds "an election begins with a candidate" "{ situation = 'election', strikes =
 holds "but not for ever" "optional = true, { strikes = { $(pause 'when = "a leader handed over"') } },
     { situation = 'transfer' }" \
     'near(f[1].started, 3.501) and near(f[1].ended, 4.501)'
-expect_json "and the result says so" 0 'check("faults").detail | contains("episode 1 waited for")'
+expect_json "and the result says so" 0 'check("faults").detail | contains("episode 1 did not see")'
 sed -i 's/optional = true,//' s.lua
 run run s.lua --seed 1 --no-report --json
-expect_json "such a run is unknown, unless its episodes are optional" 2 '.why | contains("episode 1 waited for")'
+expect_json "such a run is unknown, unless its episodes are optional" 2 '.why | contains("episode 1 did not see")'
 sed -i 's/when = "a leader handed over"//; s/ return near.*/ return true end) } }/' s.lua
 run run s.lua --seed 1 --no-report --json --set time=2.5
 expect_json "and so is one that ends too early" 2 '.why | contains("ended before episode 1 was complete")'

@@ -10,7 +10,7 @@ run_page() {
     page=$(sed 's/<[^>]*>/ /g' store/*/report.html | tr -s ' \n' ' ')
 }
 
-# n4 fails an assertion at 7.386 s, starts again, and is killed at 9 s.
+# n1 is killed at 3 s, starts again, and fails an assertion at 7.386 s.
 cat >restarts.lua <<'END'
 return { nodes = 5, time = 12, workload = register { keys = 10, clients = 20, rate = 100 }, checks = { linearizable() },
   nemesis = function(c)
@@ -20,7 +20,7 @@ return { nodes = 5, time = 12, workload = register { keys = 10, clients = 20, ra
 END
 run_page restarts.lua --seed 4 --mutant raft/vote-without-log-check --no-invariants
 expect_says "each time that a node is down has its own cause" "$page" \
-    'n4 at 7\.386 s[^:]*: a committed entry would be removed Cause [^:]* n4 at 9\.000 s: the fault [^:]*n4 killed'
+    'n1 at 3\.000 s: the fault [^:]*n1 killed[^:]* n1 at 7\.386 s[^:]*: a committed entry would be removed'
 
 can "polled roles" programs || finish
 

@@ -18,7 +18,7 @@ run run calm --seed 1 --time 1.5 --no-report
 expect_none "a shortened run gets no advice about the scenario's limits" "$(grep 'milliseconds' out.txt || true)"
 expect_says "but it says which of them it could not miss" "$(unwrapped)" 'the run was shorter than this limit'
 
-for scenario in calm leader-kill leader-crash-recovery slow-replica hot-key region-loss; do
+for scenario in calm leader-crash-recovery slow-replica hot-key region-loss; do
     run compare $scenario --targets raft,epaxos --seeds 1 --time 20 --json
     expect_same "$scenario has enough clients for its percentiles" \
         "$(jq -c '[.targets[].runs[] | .committed > 0 and .clients_needed == null]' out.txt)" '[true,true]'

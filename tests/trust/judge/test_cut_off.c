@@ -88,7 +88,11 @@ static enum outcome reference_success(const struct period *p, int percent) {
     int ordinary = TIMEOUT / 2, served = count_within(p->served, TIMEOUT);
     EACH_GROUP(g, p->served) ordinary = MAX(ordinary, g->count ? g->wait : 0);
     int all = served + count_within(p->cut, TIMEOUT) - count_within(p->cut, ordinary);
-    return all == 0 ? IS_NOT_EXERCISED : 100 * served >= percent * all ? IS_VALID : IS_UNDECIDED;
+    if (all == 0) return IS_NOT_EXERCISED;
+
+    int due = served + count_within(p->cut, TIMEOUT);
+    if (p->ends_run && 2 * served < due) all = due; /* most got no answer, so those that wait for a client count */
+    return 100 * served >= percent * all ? IS_VALID : IS_UNDECIDED;
 }
 
 static void the_judge_agrees_with_the_reference(void **state) {

@@ -57,7 +57,7 @@ expect_status "the correct code passes the shrunk file" 0
 run run small.lua "${mutant[@]}" --no-report
 expect_says "the mutant fails in it" "$out" '^why +invariants: .*joint configuration'
 run explain last --for 0.1 --verbose
-expect_says "the story names the change" "$out" 'fault begins: members #1: (add|remove) n'
+expect_says "the story names the change" "$out" 'fault begins: members: (add|remove) n'
 expect_says "and the configuration" "$(tr -s ' \n' ' ' <<<"$out")" \
     'uses the configuration of index [0-9]+ \([^)]*outgoing'
 finish
