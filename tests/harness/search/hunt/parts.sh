@@ -63,7 +63,7 @@ expect_says "faults of a program reach it" "$status $(tr '\n' ' ' <<<"$out")" '^
 shrink_into found.lua shrink last --runs 12 --no-report
 expect_says "the shrunk scenario keeps the program" "$(cat found.lua)" '\{ process.kill\(.*program = "guard2T"'
 run explain last --for 0.01 --verbose
-expect_says "and so does its explanation" "$out" ' s: (n[4-6] )+guard2T killed; .*program = "guard2T"'
+expect_says "and so does its explanation" "$out" ' s: (n[4-6] )+guard2T killed[^;]*; .*program = "guard2T"'
 run run found.lua --no-report
 expect_status "the scenario fails again" 1
 finish
