@@ -164,7 +164,10 @@ run run long.lua --target ./toy.lua --seed 1 --no-report --json
 cause=$(field cause_id <out.txt)
 shrink_into small.lua shrink last --runs 6 --no-report --json
 expect_json "a few runs of shrinking leave only the nemesis that matters" 0 '.faults == 1'
-expect_says "and the time up to the violation" "$(cat small.lua)" 'time = [67][.,]'
+# Shrinking may also move the fault forward, and the violation with it.
+first_exit=$(grep -om1 'n1 at [0-9.]*' small.lua | head -1 | cut -d' ' -f3)
+length=$(grep -om1 ' time = [0-9.]*' small.lua | cut -d' ' -f4)
+expect "and the time up to the violation" awk "BEGIN { exit !($length < 8 && $length < $first_exit + 2) }"
 run run small.lua --no-report --json
 expect_json "with the same cause" 1 ".cause_id == \"$cause\""
 finish
