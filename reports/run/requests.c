@@ -1,9 +1,9 @@
 /* Follows the requests that a check blames: which node got each try, and which faults touched it.
  *
  * A try *uses* its node, the nodes to which that has connected, theirs in turn, and the replicas that have connected
- * to any of them. A fault *touches* the try if it took effect on one of these nodes or on a link between them, either
- * during the try, or after it and before the last blamed operation began. That is evidence, and no proof: only
- * shrinking can tell which faults a failure needs. */
+ * to any of them. A fault *touches* the try if it took effect on one of these nodes or on a link between them, during
+ * the try or soon after it. One that takes such a node down counts until the last blamed operation begins. That is
+ * evidence, and no proof: only shrinking can tell which faults a failure needs. */
 #include <stdlib.h>
 #include <sys/param.h>
 

@@ -10,8 +10,8 @@ local elements = require "reports.run.elements"
 --| Which faults `why` and the report name first: those that touched the requests that the check blames.
 --|
 --| A request uses the node that got it, the nodes to which that has connected during the run, and so on. In the
---| simulator of the bundled protocols, it uses all nodes. A fault touches it if the fault took effect on one of these
---| nodes, or on a link between them. harrow ranks such faults in this order:
+--| simulator of the bundled protocols, and in runs of earlier releases, it uses all nodes. A fault touches it if the
+--| fault took effect on one of these nodes, or on a link between them, in one of these ways. The first ranks highest:
 --|
 --| 1. It was active during a try that got no answer. Of several, first the kind that did so most often.
 --| 2. It came after a request and before the last one, and a node lost files. For an element of a set or a list,
@@ -23,7 +23,8 @@ local elements = require "reports.run.elements"
 --| 5. It was active during any other try, or began within 1 s after one.
 --|
 --| If a check blames a node and no operations, harrow names the faults that began or ended shortly before, on that node
---| or on what it uses. A fault that touched a request may still be harmless. `harrow shrink` finds out.
+--| or on what it uses. The order is a heuristic: a fault that touched a request may be harmless, and one that did not
+--| may be the cause. `harrow shrink` finds out.
 local requests = {}
 
 local FAULTS_MAX, OPS_MAX, TRIES_MAX = 3, 6, 3 -- that are shown
